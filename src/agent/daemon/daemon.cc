@@ -94,12 +94,14 @@ Status CheckSettings(const AgentSettings& s) {
   }
   return core::First(
       {Requires(!s.pool_regions.empty(), "make-pools", !s.region.empty(), "--region"),
+       Requires(!s.global_endpoints.empty(), "global-endpoints", !s.region.empty(), "--region"),
        Requires(s.first_lease_wait.has_value(), "first-lease-wait", s.HasQuota(), "--region"),
        Requires(s.local_keys_max.has_value(), "local-max-keys", s.HasQuota(),
                 "--rules or --throttle"),
        Requires(s.unknown_pools.has_value(), "unknown-pools-on-unavailable", s.HasQuota(),
                 "--region, --rules, --pools or --throttle"),
-       CheckThrottle(s), Requires(!s.socket.empty(), "socket", s.sessions, "--sessions"),
+       CheckThrottle(s),
+       Requires(!s.socket.empty(), "socket", s.sessions, "--sessions"),
        Requires(s.socket_mode.has_value(), "socket-mode", s.sessions, "--sessions"),
        Requires(s.session_ttl.has_value(), "session-ttl", s.sessions, "--sessions"),
        Requires(s.grace.has_value(), "grace", s.sessions, "--sessions"),
@@ -111,7 +113,9 @@ Status CheckSettings(const AgentSettings& s) {
        core::CheckRange(s.session_ttl.value_or(Seconds(1)), Seconds(1), Seconds(180),
                         "session-ttl"),
        core::CheckRange(s.grace.value_or(Duration{}), Duration{}, Seconds(3600), "grace"),
-       CheckListener(s, "grpc", s.grpc.listen), CheckListener(s, "resp", s.resp), CheckQuota(s)});
+       CheckListener(s, "grpc", s.grpc.listen),
+       CheckListener(s, "resp", s.resp),
+       CheckQuota(s)});
 }
 
 Daemon::Daemon(const cli::Connection& connection, const AgentSettings& settings, OnFatal on_fatal)
@@ -194,6 +198,7 @@ agent::RespFrontOptions Daemon::RespOptions() const {
 Status Daemon::StartQuota(std::optional<LoadedRules> rules) {
   agent::AgentOptions options{.service = service_,
                               .region = settings_.region,
+                              .global_endpoints = settings_.global_endpoints,
                               .state_directory = settings_.state_directory,
                               .name = settings_.name,
                               .token_source = cli::TokenSourceOf(connection_),
@@ -202,6 +207,9 @@ Status Daemon::StartQuota(std::optional<LoadedRules> rules) {
   if (!settings_.pool_regions.empty()) {
     // One pipeline of CL.THROTTLE can create hundreds of pools, whose leases take longer.
     options.first_lease_wait = Seconds(1);
+  }
+  if (!settings_.global_endpoints.empty()) {
+    options.first_lease_wait = Seconds(3);  // A first lease takes about ten round trips.
   }
   options.first_lease_wait = settings_.first_lease_wait.value_or(options.first_lease_wait);
   options.local_keys_max = settings_.local_keys_max.value_or(options.local_keys_max);

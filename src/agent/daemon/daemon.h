@@ -26,6 +26,7 @@ namespace holdfast::agent_daemon {
 // The flags of `holdfast agent`. Its --help describes each of them.
 struct AgentSettings {
   std::string region;
+  std::vector<std::string> global_endpoints;
   std::optional<std::string> http;
   std::string resp;
   std::vector<std::string> pool_regions;

@@ -15,6 +15,7 @@
 #include "client/library/release_quota_leases.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "service/core/checks.h"
 
 namespace holdfast::agent {
@@ -89,11 +90,21 @@ std::vector<KnownPool> ReadKnownPools(const PoolsFile& file) {
   return std::move(*pools);
 }
 
+std::shared_ptr<client::Runner> StartRunner(client::Connection& connection,
+                                            const AgentOptions& options) {
+  auto runner = std::make_shared<client::Runner>(
+      std::move(connection.transport), connection.options.endpoints, connection.options.metrics);
+  if (options.token_source) {
+    runner->SetTokenSource(options.token_source);
+  }
+  return runner;
+}
+
 }  // namespace
 
 struct Agent::Parts {
   Parts(storage::FileSystem& files, Identity own_identity, client::Connection connection,
-        AgentOptions options);
+        std::optional<client::Connection> global, AgentOptions options);
   ~Parts();
   Parts(const Parts&) = delete;
   Parts& operator=(const Parts&) = delete;
@@ -102,8 +113,9 @@ struct Agent::Parts {
   SystemClock clock;
   MemoryLimits memory;
   LeaseLog lease_log;
-  std::unique_ptr<client::Runner> runner;
-  std::shared_ptr<client::QuotaLeases> leases;  // It is null without a region.
+  std::shared_ptr<client::Runner> runner;
+  std::shared_ptr<client::Runner> lease_runner;  // It is the same one without a global cluster.
+  std::shared_ptr<client::QuotaLeases> leases;   // It is null without a region.
   std::unique_ptr<PoolRouter> router;
   std::unique_ptr<PoolsFileWriter> writer;  // It is null without a state directory.
   std::shared_ptr<Dispatcher> dispatcher;
@@ -111,21 +123,18 @@ struct Agent::Parts {
 };
 
 Agent::Parts::Parts(storage::FileSystem& files, Identity own_identity,
-                    client::Connection connection, AgentOptions options)
+                    client::Connection connection, std::optional<client::Connection> global,
+                    AgentOptions options)
     : identity(std::move(own_identity)),
       memory(clock, options.local_keys_max, DrawHashSeed()),
       lease_log(identity.id(), options.region, std::move(options.on_fatal),
                 [this](bool failing) { dispatcher->SetRenewalsFailing(failing); }),
-      runner(std::make_unique<client::Runner>(std::move(connection.transport),
-                                              connection.options.endpoints,
-                                              connection.options.metrics)) {
+      runner(StartRunner(connection, options)),
+      lease_runner(global.has_value() ? StartRunner(*global, options) : runner) {
   const std::string& name_space = connection.options.namespace_name;
-  if (options.token_source) {
-    runner->SetTokenSource(std::move(options.token_source));
-  }
   if (!options.region.empty()) {
     leases = std::make_shared<client::QuotaLeases>(
-        runner->shared(), identity,
+        lease_runner->shared(), identity,
         client::QuotaAgentInfo{name_space, identity.id(), options.region}, lease_log, clock.Now());
   }
   const PoolsFile file(files, options.state_directory, name_space);
@@ -140,29 +149,27 @@ Agent::Parts::Parts(storage::FileSystem& files, Identity own_identity,
     writer = std::make_unique<PoolsFileWriter>(file, [this] { return router->KnownPools(); });
   }
   dispatcher = std::make_shared<Dispatcher>(
-      *runner, *router, memory, leases.get(),
+      *runner, *lease_runner, *router, memory, leases.get(),
       Dispatcher::Options{name_space,
                           {options.first_lease_wait,
                            options.admits_unknown_pools,
                            {.endpoints = connection.options.endpoints.size()}},
                           std::move(options.pools),
                           options.expects_service});
-  runner->Post([&own_runner = *runner, this] {
-    if (leases != nullptr) {
-      own_runner.Add(leases);
-    }
-    own_runner.Add(dispatcher);
-  });
+  runner->Post([this] { runner->Add(dispatcher); });
   if (leases != nullptr) {
-    offers = std::make_unique<client::OfferListener>(*runner, leases);
+    lease_runner->Post([this] { lease_runner->Add(leases); });
+    offers = std::make_unique<client::OfferListener>(*lease_runner, leases);
   }
 }
 
-// The runner's thread uses every other member, so it must end first.
+// The runners' threads use each other and every other member, so they must end first.
 Agent::Parts::~Parts() {
   dispatcher->Stop();
   offers.reset();
+  lease_runner->Stop();
   runner.reset();
+  lease_runner.reset();
 }
 
 Result<std::unique_ptr<Agent>> Agent::Start(storage::FileSystem& files, AgentOptions options) {
@@ -173,6 +180,13 @@ Result<std::unique_ptr<Agent>> Agent::Start(storage::FileSystem& files, AgentOpt
   if (!connection.ok()) {
     return connection.error();
   }
+  std::optional<client::Connection> global;
+  if (!options.global_endpoints.empty()) {
+    client::ClientOptions wanted = options.service;
+    wanted.endpoints = options.global_endpoints;
+    wanted.endpoint_order = client::EndpointOrder::kListed;
+    HF_ASSIGN_OR_RETURN(global, client::Connect(wanted));
+  }
   auto identity = Identity::Open(files, options.state_directory, options.name);
   if (!identity.ok()) {
     return identity.error();
@@ -181,7 +195,7 @@ Result<std::unique_ptr<Agent>> Agent::Start(storage::FileSystem& files, AgentOpt
     return begun.error();
   }
   return std::unique_ptr<Agent>(new Agent(std::make_unique<Parts>(
-      files, std::move(*identity), std::move(*connection), std::move(options))));
+      files, std::move(*identity), std::move(*connection), std::move(global), std::move(options))));
 }
 
 Agent::Agent(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
@@ -234,8 +248,8 @@ std::string Agent::Metrics() const {
 }
 
 void Agent::CallService(client::RawRequest request, Duration timeout, ResponseCallback done) {
-  parts_->dispatcher->Call(std::move(request), client::Repeat::kIdempotent, timeout,
-                           std::move(done));
+  parts_->dispatcher->lease_caller(timeout)(std::move(request), client::Repeat::kIdempotent,
+                                            std::move(done));
 }
 
 void Agent::RaiseFeatureLevel(std::uint32_t level, std::function<void(Status)> done) {
@@ -249,7 +263,7 @@ void Agent::StopWaiting() {
 Status Agent::Leave() {
   return parts_->leases == nullptr
              ? Status()
-             : client::ReleaseQuotaLeases(*parts_->runner, parts_->leases).get();
+             : client::ReleaseQuotaLeases(*parts_->lease_runner, parts_->leases).get();
 }
 
 }  // namespace holdfast::agent

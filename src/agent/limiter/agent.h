@@ -22,6 +22,8 @@ struct AgentOptions {
   client::ClientOptions service;
   // If this is empty, the agent has no leases.
   std::string region{};
+  // If this is not empty, leased pools are at these addresses, which are tried in their order.
+  std::vector<std::string> global_endpoints{};
   std::string state_directory{};  // If this is empty, each process is a new agent.
   // The agent's id. If this is empty, the stored id or a random one is used.
   std::string name{};
@@ -74,8 +76,8 @@ class Agent final : public limits::Limiter {
   // Returns the agent's metrics in the Prometheus text format.
   std::string Metrics() const;
 
-  // Sends any other request to the service. It may be sent more than once. `done` is called once,
-  // on one of the agent's threads, unless the agent is destroyed first.
+  // Sends a request about leased pools to the cluster that has them. It may be sent more than once.
+  // `done` is called once, on one of the agent's threads, unless the agent is destroyed first.
   using ResponseCallback = std::function<void(const Result<std::string>&)>;
   void CallService(client::RawRequest request, Duration timeout, ResponseCallback done);
 

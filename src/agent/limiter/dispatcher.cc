@@ -21,12 +21,30 @@ constexpr Duration kShadowLookupInterval = Seconds(5);
 // Each further thousand pools add one interval, which bounds the load on the service.
 constexpr Duration kListingInterval = Seconds(15);
 constexpr Duration kListingRetry = Seconds(1);
+// A call to the global cluster crosses between regions up to five times.
+constexpr Duration kGlobalCallDelay = Seconds(2);
+
+void Call(client::Runner& runner, client::RawRequest request, client::Repeat repeat,
+          Duration timeout, std::function<void(const Result<std::string>&)> done) {
+  runner.Post([&runner, request = std::move(request), repeat, timeout, done = std::move(done)] {
+    const BootTime now = runner.Now();
+    const client::CallOptions call{
+        .repeat = repeat, .attempt_timeout = timeout, .deadline = now + timeout};
+    runner.Add(std::make_shared<client::SingleCall>(
+        runner.shared(), request, call,
+        [done](const Result<client::SingleCall::Answer>& answer) {
+          done(answer.ok() ? Result<std::string>(answer->body) : answer.error());
+        },
+        now));
+  });
+}
 
 }  // namespace
 
-Dispatcher::Dispatcher(client::Runner& runner, PoolRouter& router, MemoryLimits& memory,
-                       client::QuotaLeases* leases, Options options)
+Dispatcher::Dispatcher(client::Runner& runner, client::Runner& lease_runner, PoolRouter& router,
+                       MemoryLimits& memory, client::QuotaLeases* leases, Options options)
     : runner_(runner),
+      lease_runner_(lease_runner),
       router_(router),
       memory_(memory),
       leases_(leases),
@@ -72,7 +90,7 @@ void Dispatcher::AcceptSubmitted(BootTime now) {
 void Dispatcher::KeepPools(std::vector<std::string> pools) {
   Post([this, pools = std::move(pools)](BootTime now) {
     for (const std::string& name : kept_.SetOptional(pools)) {
-      router_.StopKeeping(name);
+      lease_runner_.Post([this, name] { router_.StopKeeping(name); });
     }
     next_maintenance_at_ = now;
   });
@@ -85,25 +103,19 @@ void Dispatcher::SetRenewalsFailing(bool failing) {
   });
 }
 
-void Dispatcher::Call(client::RawRequest request, client::Repeat repeat, Duration timeout,
-                      std::function<void(const Result<std::string>&)> done) {
-  runner_.Post([this, request = std::move(request), repeat, timeout, done = std::move(done)] {
-    const BootTime now = runner_.Now();
-    const client::CallOptions call{
-        .repeat = repeat, .attempt_timeout = timeout, .deadline = now + timeout};
-    runner_.Add(std::make_shared<client::SingleCall>(
-        runner_.shared(), request, call,
-        [done](const Result<client::SingleCall::Answer>& answer) {
-          done(answer.ok() ? Result<std::string>(answer->body) : answer.error());
-        },
-        now));
-  });
+ServiceCaller Dispatcher::caller() {
+  return [this](client::RawRequest request, client::Repeat repeat, auto done) {
+    Call(runner_, std::move(request), repeat, kOwnCallTimeout, std::move(done));
+  };
 }
 
-ServiceCaller Dispatcher::caller() {
-  return [this](client::RawRequest request, client::Repeat repeat,
-                std::function<void(const Result<std::string>&)> done) {
-    Call(std::move(request), repeat, kOwnCallTimeout, std::move(done));
+ServiceCaller Dispatcher::lease_caller(Duration timeout) {
+  timeout += &lease_runner_ == &runner_ ? Duration::zero() : kGlobalCallDelay;
+  return [this, timeout](client::RawRequest request, client::Repeat repeat, auto done) {
+    Call(lease_runner_, std::move(request), repeat, timeout,
+         [this, done = std::move(done)](const Result<std::string>& body) {
+           runner_.Post([done, body] { done(body); });
+         });
   };
 }
 
@@ -241,7 +253,7 @@ void Dispatcher::ApplyKept(const KeptPools::Output& output, BootTime now) {
 }
 
 void Dispatcher::StartLookup(const std::string& name) {
-  LookUpPool(caller(), name_space_, name, [this, name](const Result<PoolLookup>& lookup) {
+  const auto on_done = [this, name](const Result<PoolLookup>& lookup) {
     Post([this, name, lookup](BootTime now) {
       waiting_.OnLookup(name, lookup, now);
       if (lookup.ok()) {
@@ -253,7 +265,8 @@ void Dispatcher::StartLookup(const std::string& name) {
                      ErrorCodeName(lookup.error().code), lookup.error().message);
       }
     });
-  });
+  };
+  LookUpPool(lease_caller(kOwnCallTimeout), caller(), name_space_, name, on_done);
 }
 
 void Dispatcher::RequestLeases(std::vector<WaitingRequests::LeaseRequest> requests) {
@@ -261,13 +274,13 @@ void Dispatcher::RequestLeases(std::vector<WaitingRequests::LeaseRequest> reques
     return;
   }
   HF_CHECK(leases_ != nullptr, "an agent without a region has no leased pools");
-  runner_.Post([this, requests = std::move(requests)] {
+  lease_runner_.Post([this, requests = std::move(requests)] {
     for (const WaitingRequests::LeaseRequest& request : requests) {
       leases_->RequestFirstLease(request.pool, request.cost, [this, pool = request.pool] {
         Post([this, pool](BootTime now) { OnLeaseSettled(pool, now); });
       });
     }
-    runner_.Touch(*leases_);
+    lease_runner_.Touch(*leases_);
   });
 }
 

@@ -35,10 +35,10 @@ class Dispatcher final : public client::Machine {
     std::optional<std::string> unready_pool;
   };
 
-  // `leases` is null for an agent without a region. The runner's thread must end before this object
-  // and the other arguments do.
-  Dispatcher(client::Runner& runner, PoolRouter& router, MemoryLimits& memory,
-             client::QuotaLeases* leases, Options options);
+  // `leases` is null for an agent without a region, and otherwise runs on `lease_runner`, which may
+  // be `runner`. Their threads must end before this object and the other arguments do.
+  Dispatcher(client::Runner& runner, client::Runner& lease_runner, PoolRouter& router,
+             MemoryLimits& memory, client::QuotaLeases* leases, Options options);
 
   // Any thread may call the methods up to snapshot().
   //
@@ -46,10 +46,10 @@ class Dispatcher final : public client::Machine {
   void Submit(LimitRequest request);
   void KeepPools(std::vector<std::string> pools);
   void SetRenewalsFailing(bool failing);
-  void Call(client::RawRequest request, client::Repeat repeat, Duration timeout,
-            std::function<void(const Result<std::string>&)> done);
-  // Returns Call() with a timeout that suits the agent's own requests.
+  // These call the service, and the cluster that has the leased pools. Both report on the thread of
+  // `runner`.
   ServiceCaller caller();
+  ServiceCaller lease_caller(Duration timeout);
   // Completes all requests before it returns, and later ones within Submit(). The runner's thread
   // must not call it.
   void Stop();
@@ -86,6 +86,7 @@ class Dispatcher final : public client::Machine {
   void RaiseLevelFor(std::uint64_t command, const Error& refusal);
 
   client::Runner& runner_;
+  client::Runner& lease_runner_;
   PoolRouter& router_;
   MemoryLimits& memory_;
   client::QuotaLeases* const leases_;

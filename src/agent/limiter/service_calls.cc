@@ -197,11 +197,12 @@ Error OlderServerError() {
                           "its release has neither wait nor refunds for a window");
 }
 
-void LookUpPool(const ServiceCaller& call, const std::string& name_space, const std::string& pool,
+void LookUpPool(const ServiceCaller& call_for_leased, const ServiceCaller& call,
+                const std::string& name_space, const std::string& pool,
                 std::function<void(const Result<PoolLookup>&)> done) {
   const auto join = std::make_shared<LookupJoin>(std::move(done));
-  call(client::EncodeDescribePool(name_space, pool), client::Repeat::kRead,
-       [join](const Result<std::string>& body) { join->Add(ReadLeasedLookup(body)); });
+  call_for_leased(client::EncodeDescribePool(name_space, pool), client::Repeat::kRead,
+                  [join](const Result<std::string>& body) { join->Add(ReadLeasedLookup(body)); });
   v1::DescribeCentralPoolRequest request;
   request.set_namespace_(name_space);
   request.set_pool(pool);

@@ -40,7 +40,8 @@ Error OlderServerError();
 // Asks for a leased and for a central pool of this name, both at once. A pool that the agent may
 // not see, or of a kind that the service does not support, is missing. The error is kUnavailable
 // if the service has not responded.
-void LookUpPool(const ServiceCaller& call, const std::string& name_space, const std::string& pool,
+void LookUpPool(const ServiceCaller& call_for_leased, const ServiceCaller& call,
+                const std::string& name_space, const std::string& pool,
                 std::function<void(const Result<PoolLookup>&)> done);
 
 // Makes sure that the service has at least this feature level. It raises the level only if the

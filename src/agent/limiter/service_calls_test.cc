@@ -19,7 +19,8 @@ class ServiceCallsTest : public testing::Test {
   Result<PoolLookup> LookUp(const Result<std::string>& leased, const Result<std::string>& central) {
     responses = {leased, central};
     std::vector<Result<PoolLookup>> results;
-    LookUpPool(call, "shop", "api", [&](const Result<PoolLookup>& one) { results.push_back(one); });
+    LookUpPool(call, call, "shop", "api",
+               [&](const Result<PoolLookup>& one) { results.push_back(one); });
     EXPECT_EQ(results.size(), 1U);
     return results.at(0);
   }

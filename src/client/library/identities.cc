@@ -59,8 +59,9 @@ IdentityInfo IdentityOf(const v1::Identity& from, bool in_file) {
     info.caller.allow.push_back({right.prefix(), right.may_lock()});
   }
   for (const v1::Identity::Token& token : from.tokens()) {
-    info.tokens.push_back(
-        {token.id(), in_file ? std::nullopt : std::optional(TimeOf(token.added_at()))});
+    info.tokens.push_back({token.id(),
+                           in_file ? std::nullopt : std::optional(TimeOf(token.added_at())),
+                           token.sha256()});
   }
   return info;
 }

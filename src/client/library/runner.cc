@@ -46,12 +46,18 @@ Runner::Runner(std::unique_ptr<Transport> transport, std::vector<std::string> en
       thread_([this] { Loop(); }) {}
 
 Runner::~Runner() {
+  Stop();
+}
+
+void Runner::Stop() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
   }
   transport_->Wake();
-  thread_.join();
+  if (thread_.joinable()) {
+    thread_.join();
+  }
 }
 
 void Runner::Post(std::function<void()> task) {

@@ -50,6 +50,8 @@ class Runner {
   ~Runner();
   Runner(const Runner&) = delete;
   Runner& operator=(const Runner&) = delete;
+  // Ends the background thread. What is posted afterwards never runs.
+  void Stop();
 
   // Any thread.
   void SetTokenSource(std::function<std::string()> source) {

@@ -1,5 +1,8 @@
 #include "common/base/log.h"
 
+#include <cstdlib>
+#include <string>
+
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
@@ -28,7 +31,10 @@ spdlog::level::level_enum Translate(Level level) {
 spdlog::logger& Logger() {
   static const auto* const logger = [] {
     auto made = spdlog::stderr_logger_mt("holdfast");
-    made->set_pattern("%Y-%m-%dT%H:%M:%S.%eZ %l %v", spdlog::pattern_time_type::utc);
+    const char* label = std::getenv(kLabelVariable);  // NOLINT(concurrency-mt-unsafe): it is fixed
+    made->set_pattern(
+        "%Y-%m-%dT%H:%M:%S.%eZ %l " + (label == nullptr ? "" : std::string(label) + ": ") + "%v",
+        spdlog::pattern_time_type::utc);
     return new std::shared_ptr<spdlog::logger>(made);
   }();
   return **logger;

@@ -13,6 +13,9 @@
 
 namespace holdfast::log {
 
+// A parent sets this variable for a child that shares its log. Each message then begins with it.
+inline constexpr const char* kLabelVariable = "HOLDFAST_LOG_LABEL";
+
 enum class Level { kDebug, kInfo, kWarning, kError, kNone };
 
 // Returns the level that "debug", "info", "warning" or "error" names.

@@ -35,6 +35,11 @@ Result<Profile> ReadProfileFolder(const std::string& folder, bool has_certificat
     profile.tls = mode[0] == "system";
     profile.ca_file.clear();
   }
+  if (exists(folder + "/global-endpoints")) {
+    HF_ASSIGN_OR_RETURN(profile.global_endpoints, ReadProfileLines(folder + "/global-endpoints"));
+    HF_ASSIGN_OR_RETURN(const auto region, ReadProfileLines(folder + "/region"));
+    profile.region = region.front();
+  }
   if (has_certificate && !exists(profile.token_file)) {
     profile.token_file.clear();
   }

@@ -16,6 +16,9 @@ struct Profile {
   std::string ca_file;
   // It is empty if there is no such file, and the client has a certificate.
   std::string token_file;
+  // These are set in the profile of a region that has a global cluster.
+  std::string region = {};
+  std::vector<std::string> global_endpoints = {};
 };
 
 Result<Profile> ReadProfileFolder(const std::string& folder, bool has_certificate);

@@ -229,6 +229,8 @@ void ApplyProfile(const CLI::App& app, Connection& connection) {
   if (applies_to("--endpoints")) {
     connection.endpoints = profile->endpoints;
   }
+  connection.region = profile->region;
+  connection.global_endpoints = profile->global_endpoints;
   if (applies_to("--ca")) {
     connection.ca = profile->ca_file;
     connection.tls = connection.tls || (profile->tls && profile->ca_file.empty());

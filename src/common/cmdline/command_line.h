@@ -45,6 +45,9 @@ struct Connection {
   std::string cert;
   std::string key;
   std::optional<Duration> timeout;
+  // A region's profile names its region, and the global cluster with the nearest machine first.
+  std::string region;
+  std::vector<std::string> global_endpoints;
 };
 
 // How the program was called.

@@ -180,7 +180,8 @@ void ChildProcess::ReadHeartbeats() {
       heartbeats_.ok() ? recv(heartbeats_.get(), beats.data(), beats.size(), MSG_DONTWAIT) : 0;
   if (size > 0) {
     const char beat = beats.at(static_cast<std::size_t>(size - 1));
-    state_.is_ready = beat == kHeartbeatReady;
+    state_.awaits_tier = beat == kHeartbeatAwaitsTier;
+    state_.is_ready = beat == kHeartbeatReady || state_.awaits_tier;
     state_.has_failed = beat == kHeartbeatFailed;
     silent_polls_ = 0;
   } else if (silent_polls_ >= 0) {

@@ -36,6 +36,7 @@ class ChildProcess {
     bool is_running = false;
     bool is_ready = false;
     bool has_failed = false;     // Its last heartbeat said so.
+    bool awaits_tier = false;    // So did it say this.
     std::uint64_t exits = 0;     // How often it has ended by itself since the last Stop.
     bool has_succeeded = false;  // Whether it last ended with the code 0.
     std::string last_exit;       // How it ended. It is empty once the next run has lasted a while.

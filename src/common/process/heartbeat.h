@@ -12,7 +12,8 @@ inline constexpr int kHeartbeatDescriptor = 3;
 // Each heartbeat is one of these bytes.
 inline constexpr char kHeartbeatReady = '1';
 inline constexpr char kHeartbeatNotReady = '0';
-inline constexpr char kHeartbeatFailed = '2';  // The node is in the role `failed`.
+inline constexpr char kHeartbeatFailed = '2';      // The node is in the role `failed`.
+inline constexpr char kHeartbeatAwaitsTier = '3';  // It is ready, but grants nothing yet.
 
 bool IsSupervised();
 

@@ -45,7 +45,13 @@ class MainThreadInbox {
   bool reload_ = false;
 };
 
-int RunAgent(const Invocation& invocation, const agent_daemon::AgentSettings& settings) {
+int RunAgent(const Invocation& invocation, agent_daemon::AgentSettings settings) {
+  if (settings.region.empty()) {
+    settings.region = invocation.connection.region;
+  }
+  if (settings.global_endpoints.empty()) {
+    settings.global_endpoints = invocation.connection.global_endpoints;
+  }
   if (const Status valid = agent_daemon::CheckSettings(settings); !valid.ok()) {
     return Fail(invocation, valid.error());
   }
@@ -82,8 +88,8 @@ void AddLimitOptions(Verb& verb, agent_daemon::AgentSettings& settings) {
              "Pools to look up and lease at the start. /readyz fails until that is done, and these "
              "pools are never returned as idle")
       .Time("--first-lease-wait", settings.first_lease_wait,
-            "How long the first request for a pool may wait for its lease (250ms, or 1s with "
-            "--create-pools)")
+            "How long the first request for a pool may wait for its lease (250ms; 1s with "
+            "--create-pools, and 3s with a global cluster)")
       .Choice("--unknown-pools-on-unavailable", settings.unknown_pools, {"deny", "allow"},
               "What happens while the service is away to requests for a pool that this agent does "
               "not know, for example because it has started during the outage (deny)")
@@ -135,7 +141,11 @@ void AddAgentCommand(CommandLine& line) {
       "processes alive, and releases those of a process that exits. On SIGTERM or SIGINT it "
       "releases its quota and keeps the locks for its next start. With --rules, SIGHUP reloads "
       "them. Logs go to standard error.");
-  verb.Text("--region", settings->region, "Region for which this agent leases pools (no quota)")
+  verb.Text("--region", settings->region,
+            "Region for which this agent leases pools (that of the profile, or no quota)")
+      .Names("--global-endpoints", settings->global_endpoints,
+             "HOST:PORT,... of the global cluster that has the leased pools, nearest first (those "
+             "of the profile, or --endpoints)")
       .Text("--http", settings->http,
             "HOST:PORT of the HTTP listener, for processes that may spend the quota "
             "(with --region 127.0.0.1:7440)")

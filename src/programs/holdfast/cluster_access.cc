@@ -27,20 +27,38 @@ Status CheckOwnCertificate(const tls::TlsFiles& files) {
   return cluster::CheckValidity(files.certificate, text);
 }
 
+std::string ProfileOf(const AccessOptions& options) {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the program never changes this variable
+  const char* variable = std::getenv(kProfileVariable);
+  return options.profile.empty() && variable != nullptr ? variable : options.profile;
+}
+
 }  // namespace
+
+std::optional<cluster::AdminFolder> FindRegions(const AccessOptions& options) {
+  const std::string profile = ProfileOf(options);
+  const cluster::AdminFolder folder(profile);
+  return options.config.empty() && !profile.empty() && folder.HasRegions()
+             ? std::optional(folder.ForRegion({}))
+             : std::nullopt;
+}
+
+bool NamesAllRegions(const AccessOptions& options) {
+  return FindRegions(options).has_value() &&
+         cluster::AdminFolder(ProfileOf(options)).region().empty();
+}
 
 ClusterAccess::ClusterAccess(std::optional<cluster::AdminFolder> folder, cluster::Manifest manifest,
                              const tls::TlsFiles& files)
-    : folder_(std::move(folder)), manifest_(std::move(manifest)), channels_(files) {}
+    : folder_(std::move(folder)),
+      manifest_(std::move(manifest)),
+      channels_(files, {}, /*wide_area=*/!manifest_.region.empty()) {}
 
 Result<std::unique_ptr<ClusterAccess>> ClusterAccess::Open(const AccessOptions& options) {
   std::optional<cluster::AdminFolder> folder;
   Result<cluster::Manifest> manifest = cluster::Manifest();
   tls::TlsFiles files;
-  // NOLINTNEXTLINE(concurrency-mt-unsafe): the program never changes this variable
-  const char* variable = std::getenv(kProfileVariable);
-  const std::string profile =
-      options.profile.empty() && variable != nullptr ? variable : options.profile;
+  const std::string profile = ProfileOf(options);
   if (!options.config.empty()) {
     HF_ASSIGN_OR_RETURN(const server::Config config, server::ReadConfig(options.config, {}));
     HF_ASSIGN_OR_RETURN(manifest->machines,
@@ -52,7 +70,8 @@ Result<std::unique_ptr<ClusterAccess>> ClusterAccess::Open(const AccessOptions& 
     files = folder->control_files();
     if (manifest.ok() && tls::LifeLeft(files.certificate).value_or(Seconds(1)) <= Duration()) {
       // If this fails, the check below says that the certificate has expired.
-      static_cast<void>(folder->authorities().WriteOwnCertificate(*manifest, profile));
+      static_cast<void>(
+          folder->authorities().WriteOwnCertificate(*manifest, folder->control_path()));
     }
   } else {
     return InvalidArgument("--profile", "the folder admin that `holdfast cluster init` has written",
@@ -61,6 +80,20 @@ Result<std::unique_ptr<ClusterAccess>> ClusterAccess::Open(const AccessOptions& 
   HF_RETURN_IF_ERROR(manifest);
   HF_RETURN_IF_ERROR(CheckOwnCertificate(files));
   return std::unique_ptr<ClusterAccess>(new ClusterAccess(folder, *manifest, files));
+}
+
+Result<ClusterAccesses> ClusterAccess::OpenAll(const AccessOptions& options) {
+  ClusterAccesses accesses;
+  const std::optional<cluster::AdminFolder> root = FindRegions(options);
+  if (!root.has_value()) {
+    HF_ASSIGN_OR_RETURN(accesses.emplace_back(), Open(options));
+    return accesses;
+  }
+  HF_ASSIGN_OR_RETURN(const std::vector<cluster::AdminFolder> folders, root->ListClusters());
+  for (const cluster::AdminFolder& folder : folders) {
+    HF_ASSIGN_OR_RETURN(accesses.emplace_back(), Open({folder.path(), {}, {}}));
+  }
+  return accesses;
 }
 
 const cluster::AdminFolder& ClusterAccess::folder() const {
@@ -83,12 +116,17 @@ const Observation& ClusterAccess::Survey() {
 
 Status ClusterAccess::WaitFor(const Invocation& invocation, Duration timeout,
                               const std::function<std::string(const Observation&)>& is_done) {
+  return WaitUntil(invocation, timeout, [&] { return is_done(Survey()); });
+}
+
+Status WaitUntil(const Invocation& invocation, Duration timeout,
+                 const std::function<std::string()>& is_done) {
   constexpr Duration kNoticeInterval = Seconds(10);
   const BootTime began = BootNow();
   BootTime noticed_at = began;
   std::string noticed;
   for (;; std::this_thread::sleep_for(Millis(250))) {
-    const std::string reason = is_done(Survey());
+    const std::string reason = is_done();
     const BootTime now = BootNow();
     if (reason.empty()) {
       return {};

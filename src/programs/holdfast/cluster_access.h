@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/cmdline/command_line.h"
 #include "service/cluster/setup/admin_folder.h"
@@ -18,10 +19,20 @@ struct AccessOptions {
   std::optional<Duration> timeout;
 };
 
+// Returns the root of the administrator's folder, if the options name a folder with regions.
+std::optional<cluster::AdminFolder> FindRegions(const AccessOptions& options);
+// Whether they name that root itself, and so all of its clusters.
+bool NamesAllRegions(const AccessOptions& options);
+
+class ClusterAccess;
+using ClusterAccesses = std::vector<std::unique_ptr<ClusterAccess>>;
+
 class ClusterAccess {
  public:
   // Uses a node's configuration if one is given, and otherwise the administrator's folder.
   static Result<std::unique_ptr<ClusterAccess>> Open(const AccessOptions& options);
+  // Opens the global cluster and then all regions, or else the only cluster.
+  static Result<ClusterAccesses> OpenAll(const AccessOptions& options);
 
   cluster::ControlClient& client() { return client_; }
   bool has_folder() const { return folder_.has_value(); }
@@ -50,6 +61,10 @@ class ClusterAccess {
   cluster::ControlClient client_{channels_};
   cluster::Observation last_survey_;
 };
+
+// Is ClusterAccess::WaitFor for a condition that makes its own observations.
+Status WaitUntil(const Invocation& invocation, Duration timeout,
+                 const std::function<std::string()>& is_done);
 
 // Whether the record of this machine's node has a snapshot that the log no longer continues.
 bool IsBehindLog(const cluster::Observation& seen, const cluster::Machine& machine);

@@ -1,7 +1,7 @@
 // The commands of `holdfast cluster` that set up a new cluster: init, install and up.
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,19 +9,21 @@
 #include <thread>
 #include <vector>
 
-#include <absl/strings/ascii.h>
-#include <absl/strings/str_split.h>
+#include <absl/strings/str_join.h>
 #include <fmt/format.h>
 
 #include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
+#include "common/base/profile.h"
 #include "common/base/status_macros.h"
 #include "common/process/child_process.h"
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
 #include "programs/holdfast/cluster_access.h"
 #include "programs/holdfast/cluster_folders.h"
+#include "programs/holdfast/cluster_init.h"
+#include "programs/holdfast/cluster_status.h"
 #include "programs/holdfast/verbs.h"
 #include "service/cluster/setup/folder_texts.h"
 #include "service/cluster/setup/install.h"
@@ -40,124 +42,82 @@ int ReportFailure(const Invocation& invocation, const Error& error) {
   return ExitCodeOf(error);
 }
 
-struct InitOptions {
-  std::string directory = "holdfast-cluster";
-  std::vector<std::string> nodes;
-  std::map<std::string, std::string> zones;
-  std::vector<std::string> aliases;
-  std::vector<std::string> admins;
-  std::vector<std::string> apps;
-  std::vector<std::string> monitors;
-  std::optional<std::uint64_t> days;
-  bool no_permit = false;
-  bool no_resolve = false;
-};
-
-Status ApplyIdentities(const InitOptions& options, const AdminFolder& folder, Manifest& manifest) {
-  std::vector<cluster::ClientIdentity> given;
-  given.reserve(options.admins.size() + options.monitors.size() + options.apps.size());
-  for (const std::string& name : options.admins) {
-    given.push_back({name, "admin"});
-  }
-  for (const std::string& name : options.monitors) {
-    given.push_back({name, "reader"});
-  }
-  for (const std::string& app : options.apps) {
-    const std::vector<std::string> words =
-        absl::StrSplit(app, absl::ByAnyChar("=, "), absl::SkipEmpty());
-    if (words.size() < 2 || !app.starts_with(words[0] + "=")) {
-      return InvalidArgument("--app", "NAME=NAMESPACE,...", "--app " + app + " names no namespace");
-    }
-    given.push_back({words[0], "user", {words.begin() + 1, words.end()}});
-  }
-  for (const cluster::ClientIdentity& identity : given) {
-    if (folder.IsInLog(identity.name)) {
-      return AlreadyExistsError("the identity " + identity.name +
-                                " is in the cluster's log; change it with `holdfast identity set`");
-    }
-    SetIdentity(manifest, identity);
-  }
-  return {};
-}
-
-// The options add to what an earlier run has recorded.
-Result<Manifest> ManifestOf(const InitOptions& options, const AdminFolder& folder) {
-  HF_ASSIGN_OR_RETURN(Manifest manifest, folder.HasManifest() ? folder.ReadManifest() : Manifest());
-  if (!options.nodes.empty() || manifest.machines.empty()) {
-    HF_ASSIGN_OR_RETURN(
-        const cluster::Machines machines,
-        cluster::ParseMachines(fmt::format("{}", fmt::join(options.nodes, ",")), "--nodes"));
-    if (!options.no_resolve) {
-      HF_RETURN_IF_ERROR(CheckHosts(machines, "--nodes"));
-    }
-    manifest.machines = machines;
-  }
-  for (const auto& [name, zone] : options.zones) {
-    if (FindMachine(manifest.machines, absl::AsciiStrToLower(name)) == nullptr) {
-      return InvalidArgument("--zone", "MACHINE=ZONE", "there is no machine named " + name);
-    }
-    manifest.zones[absl::AsciiStrToLower(name)] = zone;
-  }
-  for (const std::string& alias : options.aliases) {
-    std::erase(manifest.aliases, absl::AsciiStrToLower(alias));
-    manifest.aliases.push_back(absl::AsciiStrToLower(alias));
-  }
-  manifest.days = options.days.value_or(manifest.days);
-  HF_RETURN_IF_ERROR(ApplyIdentities(options, folder, manifest));
-  HF_RETURN_IF_ERROR(CheckManifest(manifest));
-  return manifest;
-}
-
-Result<Manifest> WriteFolders(const Invocation& invocation, const InitOptions& options,
-                              const AdminFolder& folder) {
-  Result<Manifest> manifest = ManifestOf(options, folder);
-  if (manifest.ok() && !folder.HasManifest()) {
-    for (const Machine& machine : manifest->machines) {
-      if (cluster::Exists(folder.FolderOf(machine)) && !cluster::Exists(folder.path() / "ca")) {
-        return AlreadyExistsError(
-            folder.FolderOf(machine).string() +
-            " exists without the administrator's folder; name a new directory");
+// Returns the machines of all clusters. One that has a voter too is listed once.
+Result<cluster::Machines> ListAllMachines(const AdminFolder& root) {
+  HF_ASSIGN_OR_RETURN(std::vector<AdminFolder> clusters, root.ListClusters());
+  cluster::Machines machines;
+  std::rotate(clusters.begin(), clusters.begin() + 1, clusters.end());  // The regions come first.
+  for (const AdminFolder& folder : clusters) {
+    HF_ASSIGN_OR_RETURN(const Manifest manifest, folder.ReadManifest());
+    for (const Machine& machine : manifest.machines) {
+      if (FindMachine(machines, machine.name) == nullptr) {
+        machines.push_back(machine);
       }
     }
   }
-  HF_RETURN_IF_ERROR(manifest);
-  HF_ASSIGN_OR_RETURN(const cluster::Notes notes, folder.Initialize(*manifest, !options.no_permit));
-  PrintNotes(invocation, notes);
-  return manifest;
+  return machines;
 }
 
-int Init(const Invocation& invocation, const InitOptions& options) {
-  const AdminFolder folder(Path(options.directory) / cluster::kAdminName);
-  const Result<Manifest> manifest = WriteFolders(invocation, options, folder);
-  if (!manifest.ok()) {
-    return ReportFailure(invocation, manifest.error());
-  }
+// Returns the configuration of each role of the machine. The first one also starts the other.
+std::vector<Path> ListConfigs(const AdminFolder& root, const Machine& machine) {
+  std::vector<Path> configs = {
+      root.CopyFor(machine) / cluster::kConfigName,
+      root.ForRegion(cluster::kGlobalName).FolderOf(machine) / cluster::kConfigName};
+  std::erase_if(configs, [](const Path& config) { return !cluster::Exists(config); });
+  return configs;
+}
+
+Result<Object> RunInit(const Invocation& invocation, const InitOptions& options) {
+  const AdminFolder root(Path(options.directory) / cluster::kAdminName);
+  HF_RETURN_IF_ERROR(WriteFolders(invocation, options, root));
+  HF_ASSIGN_OR_RETURN(const std::vector<AdminFolder> clusters, root.ListClusters());
+  HF_ASSIGN_OR_RETURN(const Manifest manifest, clusters.front().ReadManifest());
+  HF_ASSIGN_OR_RETURN(const cluster::Machines machines, ListAllMachines(root));
   std::vector<Object> rows;
-  for (const Machine& machine : manifest->machines) {
-    rows.push_back(
-        {{"folder", folder.FolderOf(machine).string()}, {"use", "copy it to " + machine.host}});
+  std::string without_systemd = "`holdfast server --config FOLDER/holdfast.toml`";
+  for (const Machine& machine : machines) {
+    const bool is_witness = !cluster::Exists(root.CopyFor(machine) / cluster::kConfigName);
+    const bool is_voter =
+        manifest.is_global() && FindMachine(manifest.machines, machine.name) != nullptr;
+    rows.push_back({{"folder", root.CopyFor(machine).string()},
+                    {"use", "copy it to " + machine.host +
+                                (is_witness ? ", a witness"
+                                 : is_voter ? ", which has a voter too"
+                                            : "")}});
+    if (is_witness && !without_systemd.ends_with(')')) {
+      without_systemd += " (FOLDER/global/holdfast.toml on a witness)";
+    }
   }
-  for (const cluster::ClientIdentity& identity : manifest->identities) {
-    rows.push_back({{"folder", folder.FolderOf(identity).string()},
-                    {"use", identity.name == cluster::kAdminName
-                                ? "keep it secret; it has the keys of the CAs"
-                                : "give it to a client with the role " + identity.role}});
+  for (const cluster::ClientIdentity& identity : manifest.identities) {
+    const bool is_admin = identity.name == cluster::kAdminName;
+    const AdminFolder owner = root.ForRegion(is_admin || !root.HasRegions() ? "" : "REGION");
+    rows.push_back({{"folder", owner.FolderOf(identity).string()},
+                    {"use", is_admin ? "keep it secret; it has the keys of the CAs"
+                                     : "give it to a client with the role " + identity.role}});
   }
   std::string next =
-      "on each machine, run `sudo holdfast cluster install FOLDER`, or without "
-      "systemd `holdfast server --config FOLDER/holdfast.toml`";
-  if (!cluster::Exists(folder.founded_path())) {
+      "on each machine, run `sudo holdfast cluster install FOLDER`, or without systemd " +
+      without_systemd;
+  if (!cluster::Exists(clusters.front().founded_path())) {
     next += "; for a new cluster, then run `holdfast cluster found --profile " +
-            cluster::QuoteForShell(folder.path()) + "`";
+            cluster::QuoteForShell(root.path()) + "`";
   }
   Object answer = {{"folders", std::move(rows)}, {"next", next}};
-  if (const std::size_t size = manifest->machines.size(); size < 3 || size % 2 == 0) {
+  if (const std::size_t size = machines.size(); !root.HasRegions() && (size < 3 || size % 2 == 0)) {
     answer.push_back(
         {"warning", fmt::format("a cluster of {} survives the loss of {} machines; use "
                                 "three or five",
                                 size, (size - 1) / 2)});
   }
-  Print(invocation.format, answer);
+  return answer;
+}
+
+int Init(const Invocation& invocation, const InitOptions& options) {
+  const Result<Object> answer = RunInit(invocation, options);
+  if (!answer.ok()) {
+    return ReportFailure(invocation, answer.error());
+  }
+  Print(invocation.format, *answer);
   return kDone;
 }
 
@@ -189,42 +149,45 @@ int Install(const Invocation& invocation, const InstallOptions& options) {
 struct UpOptions {
   std::string directory;
   std::optional<std::uint64_t> port;
+  std::vector<std::string> regions;
 };
 
 using Processes = std::vector<std::unique_ptr<process::ChildProcess>>;
 
 // Problems such as a port in use are reported here, instead of in the log of one machine.
 Status CheckMachineCanStart(const AdminFolder& folder, const Machine& machine) {
-  HF_ASSIGN_OR_RETURN(const auto config,
-                      server::LoadConfig(folder.FolderOf(machine) / cluster::kConfigName, {}));
-  HF_ASSIGN_OR_RETURN(const auto setup, cluster::PrepareMachine(config));
-  return CheckPortsAreFree(setup);
+  for (const Path& path : ListConfigs(folder, machine)) {
+    HF_ASSIGN_OR_RETURN(const auto config, server::LoadConfig(path, {}));
+    HF_ASSIGN_OR_RETURN(const auto setup, cluster::PrepareMachine(config));
+    HF_RETURN_IF_ERROR(CheckPortsAreFree(setup));
+  }
+  return ListConfigs(folder, machine).empty() ? NotFoundError("its folder is missing") : Status();
 }
 
-Result<Processes> StartMachines(const AdminFolder& folder, const Manifest& manifest) {
+Result<Processes> StartMachines(const AdminFolder& folder, const cluster::Machines& machines) {
   Processes processes;
-  for (const Machine& machine : manifest.machines) {
+  for (const Machine& machine : machines) {
     if (const Status free = CheckMachineCanStart(folder, machine); !free.ok()) {
       return free.error().WithContext(machine.name);
     }
   }
-  for (const Machine& machine : manifest.machines) {
+  for (const Machine& machine : machines) {
     processes.push_back(std::make_unique<process::ChildProcess>(
         process::ChildProcess::Options{.name = machine.name,
                                        .environment = process::CurrentEnvironment(),
-                                       .log_file = folder.FolderOf(machine) / "holdfast.log",
+                                       .log_file = folder.CopyFor(machine) / "holdfast.log",
                                        .stop_timeout = Seconds(2)}));
     processes.back()->KeepRunning(
-        {ProgramPath(), "server", "--config", folder.FolderOf(machine) / cluster::kConfigName});
+        {ProgramPath(), "server", "--config", ListConfigs(folder, machine).front()});
   }
   return processes;
 }
 
 // The machines append to their logs, so these can be emptied while they are open.
-void RotateLogs(const AdminFolder& folder, const Manifest& manifest) {
+void RotateLogs(const AdminFolder& folder, const cluster::Machines& machines) {
   constexpr std::uintmax_t kLogBytesMax = std::uintmax_t{64} << 20U;
-  for (const Machine& machine : manifest.machines) {
-    const std::string log = folder.FolderOf(machine) / "holdfast.log";
+  for (const Machine& machine : machines) {
+    const std::string log = folder.CopyFor(machine) / "holdfast.log";
     if (std::error_code error; std::filesystem::file_size(log, error) > kLogBytesMax && !error) {
       std::filesystem::copy_file(log, log + ".old",
                                  std::filesystem::copy_options::overwrite_existing, error);
@@ -233,30 +196,36 @@ void RotateLogs(const AdminFolder& folder, const Manifest& manifest) {
   }
 }
 
-Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const Manifest& manifest,
-                const sigset_t& signals) {
+Status RunTrial(const Invocation& invocation, const AdminFolder& folder,
+                const cluster::Machines& machines, const sigset_t& signals) {
   constexpr Duration kStartTimeout = Seconds(120);
-  HF_ASSIGN_OR_RETURN(const Processes processes, StartMachines(folder, manifest));
-  HF_ASSIGN_OR_RETURN(const auto access, ClusterAccess::Open({folder.path(), {}, {}}));
+  HF_ASSIGN_OR_RETURN(const Profile profile, ReadProfileFolder(folder.path(), false));
+  const std::string endpoints = absl::StrJoin(profile.endpoints, ",");
+  std::optional<Deployment> regions;
+  if (folder.HasRegions()) {
+    HF_ASSIGN_OR_RETURN(regions, Deployment::Open(folder));
+  }
+  HF_ASSIGN_OR_RETURN(const auto accesses, ClusterAccess::OpenAll({folder.path(), {}, {}}));
+  HF_ASSIGN_OR_RETURN(const Processes processes, StartMachines(folder, machines));
   bool is_interrupted = false;
-  Status started =
-      access->WaitFor(invocation, kStartTimeout, [&](const cluster::Observation& seen) {
-        constexpr timespec kNoWait{};
-        is_interrupted = sigtimedwait(&signals, nullptr, &kNoWait) > 0;
-        return is_interrupted ? "" : WhyNotSettled(seen, access->machines());
-      });
+  Status started = WaitUntil(invocation, kStartTimeout, [&] {
+    const std::string problem = regions.has_value()
+                                    ? regions->Inspect().FirstProblem()
+                                    : WhyNotSettled(accesses[0]->Survey(), accesses[0]->machines());
+    constexpr timespec kNoWait{};
+    is_interrupted = sigtimedwait(&signals, nullptr, &kNoWait) > 0;
+    return is_interrupted ? "" : problem;
+  });
   if (started.ok() && !is_interrupted) {
     if (invocation.format == Format::kJson) {
-      Print(invocation.format,
-            {{"profile", std::filesystem::absolute(folder.path()).string()},
-             {"endpoints", JoinAddresses(manifest.machines, cluster::Port::kClients)}});
+      Print(invocation.format, {{"profile", std::filesystem::absolute(folder.path()).string()},
+                                {"endpoints", endpoints}});
     } else {
       PrintRaw("# The cluster is ready. Ctrl-C stops it. In another terminal, run:\n" +
-               cluster::EnvironmentText(JoinAddresses(manifest.machines, cluster::Port::kClients),
-                                        folder.path()));
+               cluster::EnvironmentText(endpoints, folder.path()));
     }
     for (constexpr timespec kPause{10, 0}; sigtimedwait(&signals, nullptr, &kPause) < 0;) {
-      RotateLogs(folder, manifest);
+      RotateLogs(folder, machines);
     }
   }
   // The machines stop together. One that can then no longer hand over is killed, which is safe.
@@ -269,6 +238,37 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const M
   return started;
 }
 
+// Writes the folders, unless an earlier trial has left them.
+Result<cluster::Machines> PrepareTrial(const Invocation& invocation, const UpOptions& options,
+                                       const AdminFolder& folder) {
+  const auto machine = [&](std::size_t number) {
+    return fmt::format("n{0}=127.0.0.{0}:{1}", number,
+                       options.port.value_or(cluster::kDefaultPort));
+  };
+  InitOptions init;
+  init.is_trial = true;
+  for (const std::string& region : options.regions) {
+    init.regions.push_back(region + "=" + machine(init.regions.size() + 1));
+  }
+  if (options.regions.empty()) {
+    init.nodes = {machine(1), machine(2), machine(3)};
+  } else {
+    init.round_trip = Millis(50);
+    init.witnesses.assign(options.regions.size() == 2 ? 1 : 0, machine(3));
+  }
+  const bool exists = folder.HasManifest() || folder.HasRegions();
+  HF_RETURN_IF_ERROR(exists ? Status() : WriteFolders(invocation, init, folder));
+  HF_ASSIGN_OR_RETURN(cluster::Machines machines, ListAllMachines(folder));
+  const auto port = static_cast<std::uint64_t>(machines.front().port);
+  const auto is_missing = [&](const auto& name) { return !folder.ForRegion(name).HasManifest(); };
+  if (!IsOnLoopback(machines.front()) || options.port.value_or(port) != port ||
+      std::ranges::any_of(options.regions, is_missing)) {
+    return AlreadyExistsError(options.directory +
+                              " has a cluster at other addresses: " + FormatMachines(machines));
+  }
+  return machines;
+}
+
 int Up(const Invocation& invocation, const UpOptions& options) {
   sigset_t signals;
   sigemptyset(&signals);
@@ -277,8 +277,7 @@ int Up(const Invocation& invocation, const UpOptions& options) {
   }
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   log::SetLevel(log::Level::kWarning);
-  InitOptions init;
-  init.directory = options.directory;
+  std::string directory = options.directory;
   std::optional<bench::ScratchDirectory> scratch;
   if (options.directory.empty()) {
     std::error_code ignored;
@@ -287,28 +286,12 @@ int Up(const Invocation& invocation, const UpOptions& options) {
     if (!created.ok()) {
       return ReportFailure(invocation, created.error());
     }
-    init.directory = scratch.emplace(std::move(*created)).path();
+    directory = scratch.emplace(std::move(*created)).path();
   }
-  const AdminFolder folder(Path(init.directory) / cluster::kAdminName);
-  for (int i = 1; i <= 3; ++i) {
-    init.nodes.push_back(
-        fmt::format("n{0}=127.0.0.{0}:{1}", i, options.port.value_or(cluster::kDefaultPort)));
-  }
-  const Result<Manifest> manifest =
-      folder.HasManifest() ? folder.ReadManifest() : WriteFolders(invocation, init, folder);
-  const auto is_as_asked = [&](const Machine& machine) {
-    const auto port = static_cast<std::uint64_t>(machine.port);
-    return IsOnLoopback(machine) && options.port.value_or(port) == port;
-  };
-  if (manifest.ok() && !is_as_asked(manifest->machines.front())) {
-    return ReportFailure(invocation,
-                         AlreadyExistsError(init.directory + " has a cluster at other addresses: " +
-                                            FormatMachines(manifest->machines)));
-  }
-  if (!manifest.ok()) {
-    return ReportFailure(invocation, manifest.error());
-  }
-  const Status done = RunTrial(invocation, folder, *manifest, signals);
+  const AdminFolder folder(Path(directory) / cluster::kAdminName);
+  const Result<cluster::Machines> machines = PrepareTrial(invocation, options, folder);
+  const Status done =
+      machines.ok() ? RunTrial(invocation, folder, *machines, signals) : machines.error();
   return done.ok() ? static_cast<int>(kDone) : ReportFailure(invocation, done.error());
 }
 
@@ -321,6 +304,14 @@ void AddInit(CommandLine& line) {
       .Path("DIR", init->directory, "Directory for the folders (holdfast-cluster)")
       .Names("--nodes", init->nodes,
              "The machines, each as [NAME=]HOST[:PORT]; required for a new cluster")
+      .Texts("--region", init->regions,
+             "NAME=HOST,... of a region, instead of --nodes, or NAME alone for the cluster that "
+             "DIR has already; repeatable")
+      .Names("--witness", init->witnesses,
+             "A machine at a further site, which only votes in the global cluster; two regions "
+             "need one")
+      .Time("--round-trip", init->round_trip,
+            "The longest round trip between two sites, up to 300ms; required with --region")
       .Texts("--app", init->apps,
              "NAME=NAMESPACE,... of an identity that may use only these namespaces; repeatable")
       .Names("--admin", init->admins, "More identities with the role admin")
@@ -333,9 +324,12 @@ void AddInit(CommandLine& line) {
               "How long the API's certificates are valid; they renew themselves (365)")
       .Flag("--no-permit", init->no_permit,
             "Write no permit, so that only `cluster found`, `restore` or `migrate` starts the "
-            "cluster (recommended)")
+            "cluster (recommended; regions never get one)")
       .Flag("--no-resolve", init->no_resolve, "Accept host names that do not resolve here")
-      .Example("holdfast cluster init --no-permit --nodes a.example,b.example,c.example")
+      .Example(
+          "holdfast cluster init --no-permit --nodes a.example,b.example,c.example\n"
+          "  holdfast cluster init --round-trip 150ms --region eu=a.example "
+          "--region us=b.example --witness c.example")
       .Exits({kDamaged})
       .Run([init](const Invocation& invocation) { return Init(invocation, *init); });
 }
@@ -365,7 +359,10 @@ void AddClusterSetupCommands(CommandLine& line) {
              "Run a secure cluster of three machines on loopback addresses, for a trial. It prints "
              "the variables to export, and runs until Ctrl-C.")
       .Path("DIR", up->directory, "Directory in which to keep the cluster (a temporary one)")
-      .Number("--port", up->port, "The port for clients; the next 13 are used too (7420)")
+      .Number("--port", up->port,
+              "The port for clients; the next 13 are used too, or 43 with regions (7420)")
+      .Names("--regions", up->regions,
+             "Run these regions instead, each on one machine, with their global cluster")
       .Example("holdfast cluster up")
       .Exits({kDamaged})
       .Run([up](const Invocation& invocation) { return Up(invocation, *up); });

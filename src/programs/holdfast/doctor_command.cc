@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/str_split.h>
+
 #include "client/connect/reach.h"
 #include "client/connect/service.h"
 #include "common/tls/tls_context.h"
@@ -189,7 +191,8 @@ Check CheckRights(client::Client& client, const std::string& endpoint) {
   return check;
 }
 
-void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
+// The global cluster is no region, and serves no locks.
+void CheckEndpoint(const Invocation& invocation, const std::string& endpoint, bool is_global,
                    std::vector<Check>& checks) {
   checks.push_back(CheckAddress(endpoint));
   if (!checks.back().sound) {
@@ -219,10 +222,10 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
         {endpoint, "clock", close, "differs by " + ShowDuration(apart),
          close ? "" : "check NTP; leases are not affected, but log times and certificates are"});
   }
-  if (status->problem.empty()) {
+  if (status->problem.empty() && !is_global) {
     checks.push_back(CheckRights(**client, endpoint));
   }
-  if (status->problem.empty() && status->status.node.has_value()) {
+  if (status->problem.empty() && !is_global && status->status.node.has_value()) {
     CheckRegion(**client, connection, endpoint, checks);
   }
   // Warnings come last, so that the checks keep their positions in the JSON output.
@@ -232,7 +235,13 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint,
 int Doctor(const Invocation& invocation) {
   std::vector<Check> checks;
   for (const std::string& endpoint : invocation.connection.endpoints) {
-    CheckEndpoint(invocation, endpoint, checks);
+    CheckEndpoint(invocation, endpoint, /*is_global=*/false, checks);
+  }
+  for (const std::string& line : invocation.connection.global_endpoints) {
+    for (const absl::string_view endpoint :
+         absl::StrSplit(line, absl::ByAnyChar(", "), absl::SkipEmpty())) {
+      CheckEndpoint(invocation, std::string(endpoint), /*is_global=*/true, checks);
+    }
   }
   std::vector<Object> rows;
   bool sound = true;

@@ -1,4 +1,8 @@
 // The subcommands of `holdfast identity`, which manage the identities in the log.
+#include <algorithm>
+#include <atomic>
+#include <functional>
+#include <future>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,12 +15,14 @@
 
 #include "client/connect/service.h"
 #include "common/auth/token_hash.h"
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "common/base/time_text.h"
 #include "common/base/token_file.h"
 #include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/identity_profile.h"
+#include "programs/holdfast/region_identities.h"
 #include "programs/holdfast/verbs.h"
 #include "service/core/identities/messages.h"
 
@@ -31,6 +37,7 @@ struct IdentityOptions {
   bool all_namespaces = false;
   bool allow_all = false;
   std::string out;
+  std::string source;
   std::optional<std::string> token_from;
   bool no_token = false;
   bool removed = false;
@@ -38,8 +45,13 @@ struct IdentityOptions {
 
 using IdentityMethod =
     Result<client::IdentityResult> (client::Client::*)(const client::IdentityRequest&);
-using IdentityCommand = Result<Object> (*)(const Invocation&, client::Client&,
-                                           const IdentityOptions&);
+
+// The clusters that a command changes.
+struct Targets {
+  ClusterClients clusters;
+  Status incomplete = {};  // It names those that have not confirmed a change that others have.
+};
+using IdentityCommand = Result<Object> (*)(const Invocation&, Targets&, const IdentityOptions&);
 
 // An empty value, as from an unset shell variable, must not mean that there is no limit.
 Result<client::IdentityRequest> IdentityRequestOf(const IdentityOptions& options) {
@@ -108,13 +120,51 @@ Object IdentityFields(const client::IdentityInfo& identity, Format format) {
   return fields;
 }
 
+// Calls `send` for all clusters at once, so that a lost region delays no revocation. A cluster that
+// does not know the identity counts as done if `may_be_unknown` is set. Fails if no cluster has
+// made the change.
+template <typename T>
+Result<T> SendToAll(Targets& targets, bool may_be_unknown,
+                    const std::function<Result<T>(client::Client&)>& send) {
+  std::vector<std::future<Result<T>>> pending;
+  pending.reserve(targets.clusters.size());
+  for (const ClusterClient& cluster : targets.clusters) {
+    pending.push_back(std::async(std::launch::async, send, std::ref(*cluster.client)));
+  }
+  std::optional<Result<T>> best;
+  std::vector<std::string> failures;
+  bool is_uncertain = false;
+  for (std::size_t i = 0; i < pending.size(); ++i) {
+    Result<T> result = pending[i].get();
+    const ExitCode code = result.ok() ? kDone : ExitCodeOf(result.error());
+    if (!result.ok() && !(may_be_unknown && result.error().code == ErrorCode::kNotFound)) {
+      failures.push_back(targets.clusters[i].name + " (" + result.error().message + ")");
+      is_uncertain = is_uncertain || code == kUnavailable || code == kOutcomeUnknown;
+    }
+    if (!best.has_value() || (result.ok() && !best->ok())) {
+      best = std::move(result);
+    }
+  }
+  HF_CHECK(best.has_value(), "there is a cluster");
+  if (pending.size() > 1 && (best->ok() ? !failures.empty() : is_uncertain)) {
+    const Error error = UnknownOutcomeError(
+        fmt::format("the change is not confirmed by {}", fmt::join(failures, ", nor by ")));
+    targets.incomplete = error;
+    return best->ok() ? *best : error;
+  }
+  return *best;
+}
+
 template <IdentityMethod kMethod>
-Result<Object> SendIdentityChange(const Invocation& invocation, client::Client& client,
+Result<Object> SendIdentityChange(const Invocation& invocation, Targets& targets,
                                   const IdentityOptions& options) {
   constexpr std::uint32_t kLevel = core::IdentityMessages::kFirstLevel;
   HF_ASSIGN_OR_RETURN(const client::IdentityRequest request, IdentityRequestOf(options));
-  LevelNotice notice(invocation, client, kLevel);
-  const auto send = [&]() -> Result<client::IdentityResult> {
+  // Only a single server raises its level by itself.
+  LevelNotice notice(invocation, *targets.clusters[0].client,
+                     targets.clusters.size() == 1 ? kLevel : 1);
+  std::atomic<bool> has_changed = false;
+  const auto send = [&](client::Client& client) -> Result<client::IdentityResult> {
     auto sent = (client.*kMethod)(request);
     // Only a new identity is a reason to raise the level, which cannot be undone.
     const bool creates =
@@ -122,18 +172,26 @@ Result<Object> SendIdentityChange(const Invocation& invocation, client::Client& 
     if (!creates && !sent.ok() && NeedsLevel(sent.error())) {
       return NotFoundError("there is no identity " + request.name);
     }
+    if (sent.ok() && sent->changed) {
+      has_changed = true;
+    }
     return sent;
   };
-  HF_ASSIGN_OR_RETURN(const client::IdentityResult result,
-                      SendAtLevel(invocation, client, kLevel, send));
+  const bool takes_away =
+      kMethod == &client::Client::RemoveIdentity || kMethod == &client::Client::RevokeToken;
+  HF_ASSIGN_OR_RETURN(
+      const client::IdentityResult result,
+      SendToAll<client::IdentityResult>(targets, takes_away, [&](client::Client& client) {
+        return SendAtLevel(invocation, client, kLevel, [&] { return send(client); });
+      }));
   notice.Print();
   Object answer = IdentityFields(result.identity, invocation.format);
-  answer.push_back({"changed", result.changed});
+  answer.push_back({"changed", has_changed.load()});
   return answer;
 }
 
 // Sends a change that comes with a token, and writes the profile.
-Result<Object> SendWithToken(const Invocation& invocation, client::Client& client,
+Result<Object> SendWithToken(const Invocation& invocation, Targets& targets,
                              IdentityOptions options, bool is_rotation) {
   HF_ASSIGN_OR_RETURN(
       const IdentityProfile profile,
@@ -151,8 +209,8 @@ Result<Object> SendWithToken(const Invocation& invocation, client::Client& clien
     options.request.token_sha256 = auth::FormatTokenHash(auth::HashOfToken(token));
   }
   Result<Object> answer =
-      is_rotation ? SendIdentityChange<&client::Client::AddToken>(invocation, client, options)
-                  : SendIdentityChange<&client::Client::AddIdentity>(invocation, client, options);
+      is_rotation ? SendIdentityChange<&client::Client::AddToken>(invocation, targets, options)
+                  : SendIdentityChange<&client::Client::AddIdentity>(invocation, targets, options);
   if (!answer.ok()) {
     const Error& error = answer.error();
     if (ExitCodeOf(error) == kUsage || ExitCodeOf(error) == kNotPermitted) {
@@ -164,43 +222,59 @@ Result<Object> SendWithToken(const Invocation& invocation, client::Client& clien
                                     " was revoked: delete that file to get a new token")
                : error;
   }
-  HF_RETURN_IF_ERROR(profile.Commit(invocation.connection, token));
+  HF_RETURN_IF_ERROR(profile.Commit(invocation.connection, token, targets.incomplete.ok()));
   answer->push_back({"token_id", options.request.token_sha256.substr(0, auth::kTokenIdDigits)});
-  answer->push_back({"profile", profile.folder().string()});
+  answer->push_back({"profile", profile.Describe(invocation.connection)});
   return answer;
 }
 
-Result<Object> RunIdentityAdd(const Invocation& invocation, client::Client& client,
+Result<Object> RunIdentityAdd(const Invocation& invocation, Targets& targets,
                               const IdentityOptions& options) {
-  return SendWithToken(invocation, client, options, /*is_rotation=*/false);
+  return SendWithToken(invocation, targets, options, /*is_rotation=*/false);
 }
 
-Result<Object> RunIdentityRotate(const Invocation& invocation, client::Client& client,
+Result<Object> RunIdentityRotate(const Invocation& invocation, Targets& targets,
                                  const IdentityOptions& options) {
   HF_ASSIGN_OR_RETURN(Object answer,
-                      SendWithToken(invocation, client, options, /*is_rotation=*/true));
+                      SendWithToken(invocation, targets, options, /*is_rotation=*/true));
   answer.push_back(
       {"next",
        "give the clients the new token, and then run `holdfast identity revoke` for the old one"});
   return answer;
 }
 
-Result<Object> RunIdentityImport(const Invocation& invocation, client::Client& client,
+Result<Object> RunIdentityImport(const Invocation& invocation, Targets& targets,
                                  const IdentityOptions& options) {
   HF_ASSIGN_OR_RETURN(Object answer, SendIdentityChange<&client::Client::ImportIdentity>(
-                                         invocation, client, options));
+                                         invocation, targets, options));
   HF_RETURN_IF_ERROR(IdentityProfile::Adopt(invocation.connection, options.request.name));
   answer.push_back({"next", "delete its [[identity]] table, which has no effect any more"});
   return answer;
 }
 
-Result<Object> RunIdentityList(const Invocation& invocation, client::Client& client,
+Result<Object> RunIdentitySync(const Invocation& /*invocation*/, Targets& targets,
                                const IdentityOptions& options) {
+  const auto source = std::ranges::find(targets.clusters, options.source, &ClusterClient::name);
+  if (source == targets.clusters.end() || options.source.empty()) {
+    return InvalidArgument("--from", "a region of the profile, or global",
+                           "there is no region named " + options.source);
+  }
+  HF_ASSIGN_OR_RETURN(const IdentityList wanted, ListAllIdentities(*source->client));
+  HF_RETURN_IF_ERROR(SendToAll<bool>(targets, false, [&](client::Client& client) -> Result<bool> {
+    HF_RETURN_IF_ERROR(CopyIdentities(wanted, client));
+    return true;
+  }));
+  return Object{{"copied_from", options.source}};
+}
+
+Result<Object> RunIdentityList(const Invocation& invocation, Targets& /*targets*/,
+                               const IdentityOptions& options) {
+  HF_ASSIGN_OR_RETURN(const auto client, Connect(invocation.connection));
   std::vector<Object> rows;
   client::SearchPage<client::IdentityInfo> page;
   do {
     HF_ASSIGN_OR_RETURN(
-        page, client.ListIdentities(options.request.name, options.removed, page.next_page_token));
+        page, client->ListIdentities(options.request.name, options.removed, page.next_page_token));
     for (const client::IdentityInfo& identity : page.rows) {
       rows.push_back(IdentityFields(identity, invocation.format));
     }
@@ -217,14 +291,17 @@ Action IdentityActionOf(const std::shared_ptr<IdentityOptions>& options, Identit
                                                 "to limit an identity, pass --namespaces"));
       }
     }
-    return WithClient(invocation, [&](client::Client& client) -> int {
-      const Result<Object> answer = command(invocation, client, *options);
-      if (!answer.ok()) {
-        return Fail(invocation, answer.error());
-      }
-      Print(invocation.format, *answer);
-      return kDone;
-    });
+    Result<ClusterClients> clusters = ConnectToAllClusters(invocation.connection);
+    if (!clusters.ok()) {
+      return Fail(invocation, clusters.error());
+    }
+    Targets targets{std::move(*clusters)};
+    const Result<Object> answer = command(invocation, targets, *options);
+    if (!answer.ok() || !targets.incomplete.ok()) {
+      return Fail(invocation, answer.ok() ? targets.incomplete.error() : answer.error());
+    }
+    Print(invocation.format, *answer);
+    return static_cast<int>(kDone);
   };
 }
 
@@ -281,7 +358,8 @@ void AddTokenCommands(CommandLine& line, const std::shared_ptr<IdentityOptions>&
 
 void AddIdentityCommands(CommandLine& line) {
   line.DescribeGroup("identity", "Servers and agents",
-                     "Give applications access, and take it away.");
+                     "Give applications access, and take it away. With a region's profile, each "
+                     "change goes to all regions.");
   const auto options = std::make_shared<IdentityOptions>();
   const Verb add =
       AddIdentityChange(line, *options, "identity add",
@@ -324,6 +402,15 @@ void AddIdentityCommands(CommandLine& line) {
       .Example("holdfast identity import billing")
       .Exits({kOutcomeUnknown})
       .Run(IdentityActionOf(options, RunIdentityImport));
+  line.OnService(
+          "identity sync", "",
+          "Give all regions and the global cluster the identities of one of them, as after "
+          "a restore. It removes other identities from their logs, and revokes other tokens.")
+      .Text("--from", options->source, "The region whose identities are right, or global")
+      .Required()
+      .Example("holdfast identity sync --from frankfurt")
+      .Exits({kOutcomeUnknown})
+      .Run(IdentityActionOf(options, RunIdentitySync));
 }
 
 }  // namespace holdfast::cli

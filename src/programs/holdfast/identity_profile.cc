@@ -18,8 +18,13 @@ using cluster::StoreFileOnce;
 
 constexpr const char* kPendingTokenFile = "token.pending";
 
+bool HasRegions(const Connection& connection) {
+  return !connection.profile.empty() && cluster::AdminFolder(connection.profile).HasRegions();
+}
+
 bool UsesAdminFolder(const Connection& connection) {
-  return !connection.profile.empty() && cluster::AdminFolder(connection.profile).HasManifest();
+  return HasRegions(connection) ||
+         (!connection.profile.empty() && cluster::AdminFolder(connection.profile).HasManifest());
 }
 
 // Returns an empty path if the name is not that of a folder.
@@ -27,8 +32,9 @@ cluster::Path DefaultProfileFolder(const Connection& connection, const std::stri
   if (name.find('/') != std::string::npos || name.starts_with('.')) {
     return {};
   }
-  return UsesAdminFolder(connection) ? cluster::Path(connection.profile) / "clients" / name
-                                     : cluster::Path(name);
+  return UsesAdminFolder(connection)
+             ? cluster::AdminFolder(connection.profile).root() / "clients" / name
+             : cluster::Path(name);
 }
 
 }  // namespace
@@ -69,10 +75,28 @@ Result<std::string> IdentityProfile::PrepareToken() const {
   return ReadTokenFile(folder_ / kPendingTokenFile);
 }
 
-Status IdentityProfile::Commit(const Connection& connection, const std::string& token) const {
+std::string IdentityProfile::Describe(const Connection& connection) const {
+  return HasRegions(connection) ? folder_ / "regions/REGION" : folder_;
+}
+
+Status IdentityProfile::WriteConnection(const Connection& connection, bool has_token) const {
+  if (HasRegions(connection)) {
+    HF_ASSIGN_OR_RETURN(const auto clusters,
+                        cluster::AdminFolder(connection.profile).ListClusters());
+    for (const cluster::AdminFolder& cluster : clusters) {
+      HF_ASSIGN_OR_RETURN(const cluster::Manifest manifest, cluster.ReadManifest());
+      HF_RETURN_IF_ERROR(cluster.WriteProfile(manifest, folder_));
+    }
+    return {};
+  }
   const std::string endpoints = fmt::format("{}", fmt::join(connection.endpoints, ","));
-  HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / kProfileOwnerFile, name_ + "\n"));
   HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "endpoints", endpoints + "\n"));
+  if (!connection.global_endpoints.empty()) {
+    HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "region", connection.region + "\n"));
+    HF_RETURN_IF_ERROR(
+        StoreFileOnce(folder_ / "global-endpoints",
+                      fmt::format("{}\n", fmt::join(connection.global_endpoints, ","))));
+  }
   if (connection.ca.empty()) {
     const bool has_tls = connection.tls || !connection.cert.empty();
     HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "tls", std::string(has_tls ? "system\n" : "off\n")));
@@ -80,25 +104,30 @@ Status IdentityProfile::Commit(const Connection& connection, const std::string& 
     HF_ASSIGN_OR_RETURN(const std::string authority, ReadTextFile(connection.ca));
     HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "ca.pem", authority));
   }
-  if (token.empty()) {
-    return {};
-  }
-  HF_RETURN_IF_ERROR(StoreFileOnce(
-      folder_ / "env", cluster::EnvironmentText(endpoints, folder_, !connection.ca.empty())));
+  return has_token ? StoreFileOnce(folder_ / "env", cluster::EnvironmentText(
+                                                        endpoints, folder_, !connection.ca.empty()))
+                   : Status();
+}
+
+Status IdentityProfile::Commit(const Connection& connection, const std::string& token,
+                               bool is_complete) const {
+  HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / kProfileOwnerFile, name_ + "\n"));
   // An unchanged token keeps its file, whose owner or mode may have been set for the application.
   if (const Result<std::string> current = ReadTokenFile(token_file());
-      !current.ok() || *current != token) {
+      !token.empty() && (!current.ok() || *current != token)) {
     HF_RETURN_IF_ERROR(cluster::WritePrivateFile(token_file(), token + "\n"));
   }
+  HF_RETURN_IF_ERROR(WriteConnection(connection, !token.empty()));
   const Result<std::string> pending = ReadTokenFile(folder_ / kPendingTokenFile);
-  return pending.ok() && *pending == token ? cluster::RemoveFile(folder_ / kPendingTokenFile)
-                                           : Status();
+  return is_complete && pending.ok() && *pending == token
+             ? cluster::RemoveFile(folder_ / kPendingTokenFile)
+             : Status();
 }
 
 void IdentityProfile::Abort() const {
   std::error_code ignored;
   std::filesystem::remove(folder_ / kPendingTokenFile, ignored);
-  if (!cluster::Exists(folder_ / "endpoints") &&
+  if (!cluster::Exists(folder_ / "endpoints") && !cluster::Exists(folder_ / "regions") &&
       std::filesystem::remove(folder_ / kProfileOwnerFile, ignored)) {
     std::filesystem::remove(folder_, ignored);  // This leaves a folder that is not empty.
   }

@@ -3,9 +3,12 @@
 
 #include <algorithm>
 #include <iterator>
+#include <memory>
 #include <utility>
 
+#include "client/connect/service.h"
 #include "common/base/errors.h"
+#include "common/base/status_macros.h"
 
 namespace holdfast::cli {
 namespace {
@@ -25,7 +28,45 @@ Status CollectPages(std::vector<Pool>& pools, const Fetch& fetch) {
   return {};
 }
 
+// The global cluster gets a namespace with its first pool.
+bool LacksNamespace(const Error& error) {
+  return error.field == "namespace" && ExitCodeOf(error) == kUsage;
+}
+
+Result<std::unique_ptr<client::Client>> ConnectToGlobalCluster(Connection connection) {
+  connection.endpoints = connection.global_endpoints;
+  return Connect(connection);
+}
+
+Result<std::unique_ptr<client::Client>> ConnectForPool(const Connection& connection,
+                                                       const std::string& name,
+                                                       bool creates_leased) {
+  HF_ASSIGN_OR_RETURN(auto region, Connect(connection));
+  if (connection.global_endpoints.empty()) {
+    return region;
+  }
+  HF_ASSIGN_OR_RETURN(const FoundPool local, FindPool(*region, name));
+  if (local.central.exists) {
+    return region;
+  }
+  HF_ASSIGN_OR_RETURN(auto global, ConnectToGlobalCluster(connection));
+  const Result<client::Pool> pool = global->DescribePool(name);
+  if (!pool.ok() && !LacksNamespace(pool.error())) {
+    return pool.error().WithContext("the global cluster");
+  }
+  if (!pool.ok() && creates_leased) {
+    HF_RETURN_IF_ERROR(global->CreateNamespace(connection.name_space, {}));
+  }
+  return creates_leased || (pool.ok() && pool->exists) ? std::move(global) : std::move(region);
+}
+
 }  // namespace
+
+int WithPoolClient(const Invocation& invocation, const std::string& name,
+                   const std::function<int(client::Client&)>& ask, bool creates_leased) {
+  const auto client = ConnectForPool(invocation.connection, name, creates_leased);
+  return client.ok() ? ask(**client) : Fail(invocation, client.error());
+}
 
 Result<FoundPool> FindPool(client::Client& client, const std::string& name,
                            const std::string& key) {
@@ -49,7 +90,8 @@ Result<FoundPool> FindPool(client::Client& client, const std::string& name,
   return found;
 }
 
-Result<AllPools> ListAllPools(client::Client& client, const std::string& prefix) {
+Result<AllPools> ListAllPools(client::Client& client, const Connection& connection,
+                              const std::string& prefix) {
   AllPools all;
   const Status leased = CollectPages(
       all.leased, [&](const std::string& token) { return client.ListPools(prefix, token); });
@@ -61,6 +103,15 @@ Result<AllPools> ListAllPools(client::Client& client, const std::string& prefix)
   });
   if (!central.ok() && central.error().code != ErrorCode::kUnsupported) {
     return central.error();
+  }
+  if (!connection.global_endpoints.empty()) {
+    HF_ASSIGN_OR_RETURN(const auto global, ConnectToGlobalCluster(connection));
+    const Status listed = CollectPages(
+        all.leased, [&](const std::string& token) { return global->ListPools(prefix, token); });
+    if (!listed.ok() && !LacksNamespace(listed.error())) {
+      return listed.error().WithContext("the global cluster");
+    }
+    std::ranges::stable_sort(all.leased, {}, &client::Pool::name);
   }
   return all;
 }

@@ -29,7 +29,15 @@ struct AllPools {
   std::vector<client::CentralPool> central;
 };
 
-Result<AllPools> ListAllPools(client::Client& client, const std::string& prefix);
+// With a region's profile, the leased pools of the global cluster are listed too.
+Result<AllPools> ListAllPools(client::Client& client, const Connection& connection,
+                              const std::string& prefix);
+
+// Is WithClient for the cluster that has this pool. With a region's profile, that is the global
+// cluster if it has a leased pool of this name, or if the command `creates_leased`. A central pool
+// of the region comes first.
+int WithPoolClient(const Invocation& invocation, const std::string& name,
+                   const std::function<int(client::Client&)>& ask, bool creates_leased = false);
 
 // Calls `visit` with each page of the keys of a pool, until it returns false.
 Status VisitKeyUsage(client::Client& client, const std::string& pool, bool only_plans,

@@ -111,7 +111,7 @@ int CreatePool(const Invocation& invocation, const PoolOptions& options) {
   if (!plan.ok()) {
     return Fail(invocation, plan.error());
   }
-  return WithClient(invocation, [&](client::Client& client) {
+  const auto create = [&](client::Client& client) {
     const auto present = FindPool(client, options.name);
     if (!present.ok()) {
       return Fail(invocation, present.error());
@@ -136,11 +136,12 @@ int CreatePool(const Invocation& invocation, const PoolOptions& options) {
       TellIfUsageIsPartial(invocation, client);
     }
     return code;
-  });
+  };
+  return WithPoolClient(invocation, options.name, create, plan->mode == client::LimitMode::kLeased);
 }
 
 int SetPool(const Invocation& invocation, const PoolOptions& options) {
-  return WithClient(invocation, [&](client::Client& client) {
+  return WithPoolClient(invocation, options.name, [&](client::Client& client) {
     const auto present = FindPool(client, options.name);
     if (!present.ok()) {
       return Fail(invocation, present.error());
@@ -167,7 +168,7 @@ int SetPool(const Invocation& invocation, const PoolOptions& options) {
 }
 
 int GetPool(const Invocation& invocation, const BucketArguments& bucket) {
-  return WithClient(invocation, [&](client::Client& client) {
+  return WithPoolClient(invocation, bucket.pool, [&](client::Client& client) {
     const auto pool = FindPool(client, bucket.pool, bucket.key);
     if (!pool.ok()) {
       return Fail(invocation, pool.error());
@@ -182,7 +183,7 @@ int GetPool(const Invocation& invocation, const BucketArguments& bucket) {
 }
 
 int DeletePool(const Invocation& invocation, const std::string& name) {
-  return WithClient(invocation, [&](client::Client& client) {
+  return WithPoolClient(invocation, name, [&](client::Client& client) {
     // No pools of a mode exist below its feature level, or in a release that lacks the mode.
     auto existed = client.DropPool(name);
     if (existed.ok() ? !*existed : NeedsLevel(existed.error())) {
@@ -201,7 +202,7 @@ int DeletePool(const Invocation& invocation, const std::string& name) {
 
 int ListPools(const Invocation& invocation, const std::string& prefix) {
   return WithClient(invocation, [&](client::Client& client) {
-    const auto all = ListAllPools(client, prefix);
+    const auto all = ListAllPools(client, invocation.connection, prefix);
     if (!all.ok()) {
       return Fail(invocation, all.error());
     }

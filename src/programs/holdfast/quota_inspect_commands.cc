@@ -36,7 +36,7 @@ struct ExplainOptions {
 
 Result<Object> Busiest(const Invocation& invocation, client::Client& client,
                        const PoolTopOptions& options) {
-  const auto all = ListAllPools(client, options.prefix);
+  const auto all = ListAllPools(client, invocation.connection, options.prefix);
   if (!all.ok()) {
     return all.error();
   }
@@ -95,7 +95,7 @@ Result<Object> ExplainLeased(Format format, const client::Pool& pool,
 }
 
 int Explain(const Invocation& invocation, const ExplainOptions& options) {
-  return WithClient(invocation, [&](client::Client& client) {
+  return WithPoolClient(invocation, options.bucket.pool, [&](client::Client& client) {
     const auto pool = FindPool(client, options.bucket.pool, options.bucket.key);
     if (!pool.ok()) {
       return Fail(invocation, pool.error());

@@ -13,6 +13,7 @@
 
 #include "client/connect/service.h"
 #include "common/base/time_text.h"
+#include "programs/holdfast/region_changes.h"
 #include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
 
@@ -167,7 +168,8 @@ int ShowMovePlan(const Invocation& invocation, const client::SteerRequest& reque
 }
 
 // Sends the command, and repeats it while the service responds with PENDING.
-int Steer(const Invocation& invocation, const SteerOptions& options) {
+int Steer(const Invocation& invocation, const SteerOptions& options,
+          const std::function<Status()>& on_done = {}) {
   client::SteerRequest request = options.request;
   request.verb = options.off ? client::SteerVerb::kThaw : request.verb;
   const auto end = std::chrono::steady_clock::now() + options.wait.value_or(kWaitDefault);
@@ -178,6 +180,11 @@ int Steer(const Invocation& invocation, const SteerOptions& options) {
       const auto result = client.SteerRegionsWithReason(request, std::exchange(reason, {}));
       if (!result.ok()) {
         return Fail(invocation, result.error());
+      }
+      if (result->outcome == client::SteerOutcome::kDone && on_done) {
+        if (const Status finished = on_done(); !finished.ok()) {
+          return Fail(invocation, finished.error());
+        }
       }
       if (result->outcome != client::SteerOutcome::kPending ||
           std::chrono::steady_clock::now() >= end) {
@@ -199,6 +206,36 @@ int Steer(const Invocation& invocation, const SteerOptions& options) {
   });
 }
 
+// With the administrator's folder, this also removes the region's voters. No region can remove
+// itself, so the command then goes to another one.
+int RemoveRegion(Invocation invocation, const SteerOptions& options) {
+  const std::string& name = options.request.region;
+  const auto root = FindRegions({invocation.connection.profile, {}, {}});
+  const auto sites = root.has_value() ? root->ReadSites() : cluster::Sites();
+  if (!sites.ok()) {
+    return Fail(invocation, sites.error());
+  }
+  if (!root.has_value() || sites->FindRegion(name) == nullptr) {
+    return Steer(invocation, options);
+  }
+  // The tier does not know a region that was added here, but has never run.
+  if (!cluster::Exists(root->ForRegion(name).founded_path())) {
+    if (const Status retired = RetireRegion(invocation, *root, name); !retired.ok()) {
+      return Fail(invocation, retired.error());
+    }
+    Print(invocation.format,
+          {{"outcome", "DONE"}, {"message", "region " + name + " has been removed"}});
+    return kDone;
+  }
+  for (const cluster::Manifest& other : sites->regions) {
+    if (invocation.connection.region == name && other.region != name) {
+      invocation.connection.region = other.region;
+      invocation.connection.endpoints = {JoinAddresses(other.machines, cluster::Port::kClients)};
+    }
+  }
+  return Steer(invocation, options, [&] { return RetireRegion(invocation, *root, name); });
+}
+
 using AddOptions = std::function<void(Verb&, SteerOptions&)>;
 
 void AddSteerCommand(CommandLine& line, client::SteerVerb verb, const char* path,
@@ -213,6 +250,9 @@ void AddSteerCommand(CommandLine& line, client::SteerVerb verb, const char* path
       .Example(example)
       .Exits({kOutcomeUnknown, kNotAcquired})
       .Run([options](const Invocation& invocation) {
+        if (options->request.verb == client::SteerVerb::kRemove) {
+          return RemoveRegion(invocation, *options);
+        }
         return options->dry_run ? ShowMovePlan(invocation, options->request)
                                 : Steer(invocation, *options);
       });
@@ -272,7 +312,8 @@ void AddRepairCommands(CommandLine& line) {
       });
   AddSteerCommand(line, SteerVerb::kRemove, "region remove",
                   "Remove a region that owns no domain. Failsafe mode then no longer needs a "
-                  "promise from that region.",
+                  "promise from that region. With the administrator's folder, its voters leave the "
+                  "global cluster too.",
                   "holdfast region remove tokyo", [](Verb& verb, SteerOptions& options) {
                     verb.Text("REGION", options.request.region, "Name of the region").Required();
                   });

@@ -141,6 +141,18 @@ void AddEndpointAlarm(const journal::etcd::EndpointHealth& etcd, v1::GetStatusRe
   }
 }
 
+void AddRoundTripAlarm(const journal::etcd::EndpointHealth& etcd, Duration stated,
+                       v1::GetStatusResponse& status) {
+  // The measurement includes etcd's own work.
+  if (stated > Duration::zero() && etcd.round_trip > stated + stated / 10 + Millis(10)) {
+    AddAlarm(status, "ROUND_TRIP_TOO_LONG", etcd.endpoint,
+             fmt::format("a round trip to {} takes {} ms, but the timeouts are set for {} ms",
+                         etcd.endpoint, ToMillis(etcd.round_trip), ToMillis(stated)),
+             "check the network, or repeat `holdfast cluster init` with a longer --round-trip, and "
+             "install the folders");
+  }
+}
+
 std::string DescribeTimeLeft(const engine::CompactionStatus& compaction) {
   if (!compaction.time_left.has_value()) {
     return "so it will fill up";
@@ -157,6 +169,7 @@ void AddEtcdAlarms(const engine::MemberStatus& member, v1::GetStatusResponse& st
   std::set<std::string> advised;  // The members usually run one version, and then share one alarm.
   for (const journal::etcd::EndpointHealth& etcd : member.store) {
     AddEndpointAlarm(etcd, status);
+    AddRoundTripAlarm(etcd, member.stated_round_trip, status);
     if (!etcd.advice.empty() && advised.insert(etcd.advice).second) {
       AddAlarm(status, "ETCD_ADVISORY", etcd.endpoint, etcd.advice,
                own ? "install a newer etcd 3.5, and restart the machines one at a time"

@@ -166,6 +166,7 @@ void WriteIdentity(const core::IdentityRecord& record, v1::Identity& out) {
   for (const core::IdentityToken& token : record.tokens) {
     v1::Identity::Token& row = *out.add_tokens();
     row.set_id(auth::TokenIdOf(token.hash));
+    row.set_sha256(auth::FormatTokenHash(token.hash));
     WriteTime(token.added_at, *row.mutable_added_at());
   }
 }

@@ -15,6 +15,14 @@ inline constexpr const char* kNodeCertificateName = "holdfast-node";
 // Supervisors also accept this name.
 inline constexpr const char* kAdminCertificateName = "holdfast-admin";
 
+// These keys in etcd have the list of machines. Release 0.3.0 reads the first as plain text, so the
+// duplicate takes the place of a checksum.
+inline constexpr const char* kMachinesKey = "holdfast-cluster/machines";
+inline constexpr const char* kDuplicateKey = "holdfast-cluster/machines-duplicate";
+
+// The name of the cluster whose etcd is the global tier, and of its folder in a machine's folder.
+inline constexpr const char* kGlobalName = "global";
+
 inline constexpr int kDefaultPort = 7420;
 inline constexpr std::size_t kMachinesMax = 9;
 

@@ -112,6 +112,7 @@ struct Report {
   bool lacks_node_data = false;    // Its node has not yet joined a log.
   bool checks_copies = false;      // It is false for release 0.3.0, whose leader keeps no copy.
   bool needs_restart = false;      // Its node.ca or node.key has changed since etcd was started.
+  bool awaits_tier = false;        // Its region has never reached the tier, and grants nothing.
   std::vector<std::string> warnings;  // The alarms about its disk, certificates and backups.
 };
 

@@ -47,6 +47,7 @@ struct EndpointHealth {
   std::vector<std::string> reports;  // Its own error reports, such as alarms or "no leader".
   std::string problem;               // Why it does not respond, or must not be used.
   std::string advice;                // Advice about its version.
+  Duration round_trip{};             // The shorter of the last two, or 0 after a failure.
 };
 
 // An etcd member that has returned a value with a wrong checksum. A replaced member has a new ID.
@@ -152,7 +153,8 @@ struct MemberStatus {
   bool etcd_answers = true;
   std::string problem;  // Why the node does not serve, or empty if it does.
   std::vector<journal::etcd::EndpointHealth> store;  // The latest health check of each endpoint.
-  bool has_own_etcd = false;  // Supervisors start the members, and choose their flags.
+  bool has_own_etcd = false;     // Supervisors start the members, and choose their flags.
+  Duration stated_round_trip{};  // The setting cluster.round_trip.
   std::uint64_t store_quota_bytes = 0;
   std::vector<journal::etcd::DamagedMember> damaged_members;
   bool store_full = false;  // etcd is close to its quota, so nothing new is granted.
@@ -180,6 +182,7 @@ struct RegionStats {
   std::uint64_t forwarded = 0;
   // Responses that were withheld because they committed too late.
   std::uint64_t answers_withheld = 0;
+  bool awaits_tier = false;  // It has never reached the global tier, and so grants nothing.
 };
 
 }  // namespace holdfast::engine

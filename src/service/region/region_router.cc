@@ -532,6 +532,7 @@ BootTime RegionRouter::NextWake() const {
 
 engine::RegionStats RegionRouter::Stats() const {
   engine::RegionStats stats = process_.counters;
+  stats.awaits_tier = AliasStateOf(domains()) == AliasState::kNotJoined;
   for (const auto& [name, home] : homes_) {
     stats.domains_owned += home->region == domains().region() ? 1 : 0;
   }

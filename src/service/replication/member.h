@@ -51,6 +51,7 @@ struct MemberOptions {
   std::string zone;            // nodes of one zone fail together; may be empty
   std::string prefix = "/holdfast";
   bool has_own_etcd = false;      // Each machine runs a node and a member of etcd.
+  Duration round_trip{};          // It is above 0 if the machines are at several sites.
   std::uint64_t incarnation = 0;  // of this process: tells its beats from those of an earlier one
   EngineOptions engine;
   DetectorOptions detector;

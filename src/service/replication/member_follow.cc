@@ -423,7 +423,7 @@ void Member::Heard() {
 // While etcd did not answer this node, it did not commit for the leader either: the silence says
 // nothing.
 void Member::ExcuseLeader(bool answered) {
-  const bool slow = now_ - main_.began_at > kPromptMax;
+  const bool slow = now_ - main_.began_at > kPromptMax + 2 * options_.round_trip;
   if (!answered || (slow && ++silence_.slow_answers < kSlowAnswersMax)) {
     detector_.Restart(now_);
   }

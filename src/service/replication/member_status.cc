@@ -102,6 +102,7 @@ MemberStatus Member::Look() const {
   status.store = etcd_monitor_.endpoints();
   status.problem = WhyNotServing();
   status.has_own_etcd = options_.has_own_etcd;
+  status.stated_round_trip = options_.round_trip;
   status.store_quota_bytes = etcd_monitor_.quota_bytes();
   status.damaged_members = etcd_monitor_.damaged_members();
   status.store_full = etcd_monitor_.is_full();

@@ -410,8 +410,8 @@ void ReplicatedRunner::Scrub() {
 
 void ReplicatedRunner::CheckStore() {
   chores_.Post([this] {
-    auto store =
-        std::make_shared<std::vector<etcd::EndpointHealth>>(ports_.etcd->Health(kHealthTimeout));
+    auto store = std::make_shared<std::vector<etcd::EndpointHealth>>(
+        ports_.etcd->Health(kHealthTimeout + 3 * options_.member.round_trip));
     Post([this, store] { member_->OnStoreHealth(std::move(*store)); });
   });
 }

@@ -80,8 +80,10 @@ struct Config {
   std::string cluster_etcd_program;
   std::string cluster_etcd_metrics_listen;
   Duration cluster_election_timeout = Millis(500);
+  Duration cluster_round_trip{};
   Duration cluster_defragment_after = Seconds(600);
   std::string global_etcd;  // empty: no regions
+  bool global_follow_voters = false;
   std::string global_region;
   std::string global_prefix = "/holdfast-global";
   Duration global_validity = Seconds(6);

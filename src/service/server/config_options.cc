@@ -207,6 +207,9 @@ void AddMemberSettings(SettingsTable& table, Config& config) {
   table.Time("cluster.election_timeout", config.cluster_election_timeout, Millis(100), Seconds(50),
              "How long etcd waits for its leader before an election. Use the same value on all "
              "machines, and at least ten round trips between them.");
+  table.Time("cluster.round_trip", config.cluster_round_trip, Duration::zero(), Seconds(1),
+             "The longest round trip between machines at different sites. The node's timeouts "
+             "allow for it, and a longer one raises an alarm. It is 0 within one site.");
   table.Time("cluster.defragment_after", config.cluster_defragment_after, Seconds(1), kYear,
              "A member is defragmented when most of its file has been unused for this long, and "
              "that part exceeds 1/32 of etcd.quota_bytes.");
@@ -216,6 +219,10 @@ void AddRegionAndGossipSettings(SettingsTable& table, Config& config) {
   table.Text("global.etcd", config.global_etcd,
              "The addresses (HOST:PORT,...) of all voters of the global tier, nearest first. If it "
              "is empty, the cluster is not part of a multi-region deployment.");
+  table.Boolean("global.follow_voters", config.global_follow_voters,
+                "Whether the tier is a global cluster from `holdfast cluster init`. The node then "
+                "follows changes of its machines, and the supervisor also runs the one in the "
+                "folder `global` beside this file, if there is one.");
   table.Text("global.region", config.global_region,
              "The name of the region of this node's cluster. It is required with global.etcd.");
   table.Text("global.prefix", config.global_prefix,

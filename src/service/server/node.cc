@@ -141,8 +141,9 @@ Result<RegionSetup> RegionSetupOf(const Config& config) {
   if (!tier.ok()) {
     return tier.error();
   }
-  RegionSetup setup{{}, std::move(*tier), {}};
+  RegionSetup setup{{}, std::move(*tier), {}, {}};
   setup.tier.wide_area = true;
+  setup.voters_file = config.global_follow_voters ? config.data_dir + "/voters" : "";
   setup.options.name = config.global_region;
   setup.options.prefix = config.global_prefix;
   setup.options.validity = config.global_validity;
@@ -167,7 +168,9 @@ Result<peers::PeerTls> PeerTlsOf(const Config& config) {
       !sound.ok()) {
     return sound.error();
   }
-  return peers::PeerTls{{config.node_cert, config.node_key, config.node_ca}, PeerNamesOf(config)};
+  return peers::PeerTls{{config.node_cert, config.node_key, config.node_ca},
+                        PeerNamesOf(config),
+                        config.cluster_round_trip > Duration::zero()};
 }
 
 // Fails if most members, or all that respond, have a version that must not be used. A node skips
@@ -230,6 +233,10 @@ engine::ReplicatedOptions OptionsOf(const Config& config, const engine::EngineOp
   options.member.entry_overhead_bytes = kEtcdEntryOverheadBytes + config.etcd_prefix.size();
   options.member.snapshot_bytes = config.snapshot_bytes;
   options.member.has_own_etcd = !config.cluster_nodes.empty();
+  // A write through a member that does not lead takes two round trips, and may wait for another.
+  options.member.round_trip = config.cluster_round_trip;
+  options.member.append_timeout += 3 * config.cluster_round_trip;
+  options.member.detector.deviation_min += config.cluster_round_trip / 2;
   // The log stays in etcd until every node has a snapshot, so it needs room for several.
   options.member.log_bytes_max = 4 * config.snapshot_bytes;
   std::uint64_t incarnation = 0;
@@ -289,6 +296,7 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
   if (!tls.ok()) {
     return tls.error();
   }
+  etcd_options->is_distant = tls->is_distant;
   const auto make_ports = [&](engine::PortSink& sink,
                               const journal::etcd::KnownLog& known) -> Result<engine::Ports> {
     etcd_options->known_log = known;

@@ -1,23 +1,14 @@
 // Connects a node's region::RegionRouter to the global tier and to other regions over gRPC.
 #include "service/server/region_runtime.h"
 
-#include <condition_variable>
 #include <map>
-#include <mutex>
-#include <stop_token>
-#include <thread>
 #include <utility>
 
-#include <pthread.h>
-
 #include "service/region/region_router.h"
+#include "service/server/tier_connection.h"
 
 namespace holdfast::server {
 namespace {
-
-// The first call over a WAN takes several round trips.
-constexpr Duration kVoterTimeout = Seconds(1);
-constexpr Duration kVoterCheckInterval = Seconds(2);
 
 // Network callbacks arrive on other threads. Each is posted to the thread that drives the engine,
 // which is the only one that touches the router.
@@ -41,14 +32,11 @@ class RegionRuntime final : public engine::RequestInterceptor,
     handlers.on_news = [this](std::uint64_t watch, journal::etcd::WatchNews&& news) {
       post_([this, watch, news = std::move(news)] { router_.OnTierWatch(watch, news); });
     };
-    Result<std::unique_ptr<etcd::Client>> client =
-        etcd::Client::Create(setup_.tier, queue_, std::move(handlers));
-    if (!client.ok()) {
-      return client.error();
-    }
-    tier_ = std::move(*client);
-    voters_ = std::jthread([this](const std::stop_token& stop) { CheckVotersUntilStopped(stop); });
-    return {};
+    tier_ = std::make_unique<TierConnection>(setup_.tier, setup_.voters_file, queue_,
+                                             std::move(handlers));
+    return tier_->Open([this](const TierConnection::Health& voters) {
+      post_([this, voters] { router_.OnVoterHealth(voters); });
+    });
   }
 
   void HandleInput(engine::EngineInput&& input, engine::Source source,
@@ -63,7 +51,6 @@ class RegionRuntime final : public engine::RequestInterceptor,
   // Everything that can still call back is destroyed before the router. The router's destructor may
   // call StopTierWatch, which therefore allows for a missing client.
   ~RegionRuntime() override {
-    voters_ = {};
     links_.clear();
     tier_.reset();
   }
@@ -71,18 +58,6 @@ class RegionRuntime final : public engine::RequestInterceptor,
   RegionRuntime& operator=(const RegionRuntime&) = delete;
 
  private:
-  // This runs on standbys too, so their connections are already open when they become the leader.
-  void CheckVotersUntilStopped(const std::stop_token& stop) {
-    pthread_setname_np(pthread_self(), "voters");
-    std::mutex mutex;
-    std::condition_variable_any never;
-    std::unique_lock lock(mutex);
-    while (!stop.stop_requested()) {
-      post_([this, voters = tier_->Health(kVoterTimeout, stop)] { router_.OnVoterHealth(voters); });
-      never.wait_for(lock, stop, kVoterCheckInterval, [] { return false; });
-    }
-  }
-
   void SendToTier(std::uint64_t call, const journal::etcd::Txn& txn, Duration timeout) override {
     tier_->Send(call, txn, timeout);
   }
@@ -117,11 +92,10 @@ class RegionRuntime final : public engine::RequestInterceptor,
   const std::function<void(std::function<void()>)> post_;
   rpc::Queue& queue_;
   const RegionSetup setup_;
-  std::unique_ptr<etcd::Client> tier_;
+  std::unique_ptr<TierConnection> tier_;
   // Only the thread that drives the engine uses the links.
   std::map<std::string, std::unique_ptr<engine::PeerPort>> links_;
   region::RegionRouter router_;
-  std::jthread voters_;
 };
 
 }  // namespace

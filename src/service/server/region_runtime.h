@@ -1,5 +1,5 @@
-// Connects a region::RegionRouter to the real network: the etcd client for the global tier, the
-// gRPC links to other regions, and a thread that checks the health of the tier's etcd members.
+// Connects a region::RegionRouter to the real network: the global tier, and the gRPC links to other
+// regions.
 #pragma once
 
 #include <memory>
@@ -19,6 +19,7 @@ struct RegionSetup {
   region::Options options;
   etcd::ClientOptions tier;
   peers::PeerTls tls;
+  std::string voters_file;  // See TierConnection.
 };
 
 // Creates the interceptor without waiting for any connection. `queue` and `clock` must outlive it.

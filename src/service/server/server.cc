@@ -236,6 +236,9 @@ Status Server::OpenFronts() {
       if (stats.member.has_value() && stats.member->role == engine::Role::kFailed) {
         return process::kHeartbeatFailed;
       }
+      if (stats.accepting_writes && stats.region.has_value() && stats.region->awaits_tier) {
+        return process::kHeartbeatAwaitsTier;
+      }
       return stats.accepting_writes ? process::kHeartbeatReady : process::kHeartbeatNotReady;
     });
     drain_monitor_ = std::make_unique<DrainMonitor>(

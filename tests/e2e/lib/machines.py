@@ -19,7 +19,7 @@ from typing import Any
 from lib import ageing, harness
 from lib.prober import Prober
 
-HOSTS = tuple(f"{letter}.example" for letter in "abcdef")
+HOSTS = tuple(f"{letter}.example" for letter in "abcdefgh")
 ADDRESSES = {host: f"192.0.2.{number}" for number, host in enumerate(HOSTS, 11)}
 WORKSTATION = "192.0.2.1"
 INSIDE = "IN_PRIVATE_NETWORK"
@@ -54,8 +54,8 @@ def enter_private_network() -> None:
 class Host(harness.Daemon):
     """One machine, whose `process` is the supervisor."""
 
-    def __init__(self, name: str, cluster: "Cluster") -> None:
-        self.name, self.cluster = name, cluster
+    def __init__(self, name: str, cluster: "Cluster", bridge: str = "lan") -> None:
+        self.name, self.cluster, self.bridge = name, cluster, bridge
         self.folder = cluster.folder / "hosts" / name
         self.config = str(self.folder / "holdfast.toml")
         self.data = self.folder / "data"
@@ -73,8 +73,8 @@ class Host(harness.Daemon):
         self._network.stdout.readline()
         self.enter = ("nsenter", f"--net=/proc/{self._network.pid}/ns/net")
         ip(f"link add {self._link} type veth peer name eth0 netns {self._network.pid}",
-           f"link set {self._link} master lan up")
-        ip("link set lo up", f"link set eth0 address 02:00:00:00:00:0{self.name[0]}",
+           f"link set {self._link} master {self.bridge} up")
+        ip("link set lo up", f"link set eth0 address 02:00:00:00:00:{HOSTS.index(self.name) + 10:02x}",
            f"address add {ADDRESSES[self.name]}/24 dev eth0", "link set eth0 up", enter=self.enter)
 
     def _delete_network(self) -> None:
@@ -130,7 +130,7 @@ class Host(harness.Daemon):
         self.is_plugged_in = False
 
     def plug_in(self) -> None:
-        ip(f"link set {self._link} master lan")
+        ip(f"link set {self._link} master {self.bridge}")
         self.is_plugged_in = True
 
     def power_off(self) -> None:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <system_error>
+#include <utility>
 
 #include "common/auth/token_hash.h"
 #include "common/base/clock.h"
@@ -18,6 +19,7 @@ namespace {
 
 constexpr const char* kManifestName = "cluster.json";
 constexpr const char* kWrittenName = "last-written.json";
+constexpr const char* kRegionsName = "regions";
 
 std::string TokenFileOf(const std::string& identity) {
   return Path(kCredentialsName) / (identity + kTokenSuffix);
@@ -32,9 +34,22 @@ Result<Manifest> ReadManifestFile(const Path& path) {
 // Returns the files of a client's folder that depend on the machines.
 TextMap ClientTexts(const Manifest& manifest, const Path& folder) {
   const std::string endpoints = JoinAddresses(manifest.machines, Port::kClients);
-  return {{"endpoints", endpoints + "\n"},
-          {"env", EnvironmentText(endpoints, folder)},
-          {"prometheus.yml", PrometheusText(manifest)}};
+  TextMap texts = {{"endpoints", endpoints + "\n"},
+                   {"env", EnvironmentText(endpoints, folder)},
+                   {"prometheus.yml", PrometheusText(manifest)}};
+  if (!manifest.voters.empty()) {
+    texts["region"] = manifest.region + "\n";
+    texts["global-endpoints"] = JoinAddresses(manifest.voters, Port::kClients) + "\n";
+  }
+  return texts;
+}
+
+Status CreateClientFiles(const Manifest& manifest, const Path& folder, bool is_reader) {
+  for (const auto& [name, text] : ClientTexts(manifest, folder)) {
+    const bool is_needed = name != "prometheus.yml" || is_reader;
+    HF_RETURN_IF_ERROR(is_needed ? StoreFileOnce(folder / name, text) : Status());
+  }
+  return {};
 }
 
 Status UpdateClientFile(const Path& path, const std::string& base, const std::string& wanted,
@@ -50,10 +65,13 @@ Status UpdateClientFile(const Path& path, const std::string& base, const std::st
   return StoreFile(path, updated);
 }
 
-Status UpdateMachineList(const Path& config, const Machines& machines) {
+Status UpdateMachineLists(const Path& config, const Manifest& manifest) {
   HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(config));
   HF_ASSIGN_OR_RETURN(TextMap values, ParseSettings(text));
-  values["cluster.nodes"] = settings::QuoteToml(FormatMachines(machines));
+  values["cluster.nodes"] = settings::QuoteToml(FormatMachines(manifest.machines));
+  if (!manifest.voters.empty()) {
+    values["global.etcd"] = settings::QuoteToml(JoinAddresses(manifest.voters, Port::kEtcdClients));
+  }
   return StoreFile(config, RewriteSettings(text, values));
 }
 
@@ -62,18 +80,71 @@ Path ParentOf(const Path& path) {
   return normal == "." ? Path() : normal;
 }
 
+// Returns the name of the folder if it is in admin/regions, and otherwise an empty string.
+std::string FindRegionOf(const Path& path) {
+  std::error_code ignored;
+  const Path whole = std::filesystem::weakly_canonical(path, ignored);
+  const Path regions = whole.parent_path();
+  return regions.filename() == kRegionsName && Exists(regions / kGlobalName / kManifestName)
+             ? whole.filename()
+             : "";
+}
+
+Path FindRootOf(const Path& path) {
+  std::error_code ignored;
+  return FindRegionOf(path).empty() ? path : std::filesystem::proximate(path / "../..", ignored);
+}
+
 }  // namespace
 
-AdminFolder::AdminFolder(const Path& path) : path_(path), parent_(ParentOf(path)) {}
+AdminFolder::AdminFolder(const Path& path) : AdminFolder(FindRootOf(path), FindRegionOf(path)) {}
 
-Path AdminFolder::FolderOf(const ClientIdentity& identity) const {
-  return identity.name == kAdminName ? path_ : path_ / "clients" / identity.name;
+AdminFolder::AdminFolder(const Path& root, const std::string& region)
+    : root_(root), region_(region), path_(ProfileIn(root)), parent_(ParentOf(root)) {}
+
+Path AdminFolder::HomeOf(const std::string& identity) const {
+  return identity == kAdminName ? root_ : root_ / "clients" / identity;
+}
+
+Path AdminFolder::ProfileIn(const Path& home) const {
+  return region_.empty() ? home : home / kRegionsName / region_;
+}
+
+Result<std::vector<AdminFolder>> AdminFolder::ListClusters() const {
+  if (!HasRegions()) {
+    return std::vector{*this};
+  }
+  HF_ASSIGN_OR_RETURN(const auto names, storage::PosixFileSystem().List(root_ / kRegionsName));
+  std::vector<AdminFolder> clusters;
+  for (const std::string& name : names) {
+    if (ForRegion(name).HasManifest()) {
+      clusters.insert(name == kGlobalName ? clusters.begin() : clusters.end(), ForRegion(name));
+    }
+  }
+  return clusters;
+}
+
+Result<Sites> AdminFolder::ReadSites() const {
+  HF_ASSIGN_OR_RETURN(const std::vector<AdminFolder> clusters, ListClusters());
+  Sites sites;
+  for (const AdminFolder& cluster : clusters) {
+    Manifest& manifest = cluster.is_global() ? sites.global : sites.regions.emplace_back();
+    HF_ASSIGN_OR_RETURN(manifest, ReadManifestFile(cluster.path_ / kManifestName));
+    manifest.region = cluster.region_;
+  }
+  sites.Link();
+  return sites;
 }
 
 tls::TlsFiles AdminFolder::control_files() const {
-  const Path next = NextPath(kNodeAuthority);
-  const Path folder = Exists(next / "control.pem") ? next : path_;
-  return {folder / "control.pem", folder / "control.key", path_ / "ca/node-ca.pem"};
+  const std::string authority = authorities().node_authority();
+  const Path next = NextPath(authority);
+  const Path folder = Exists(next / "control.pem") ? next : control_path();
+  return {folder / "control.pem", folder / "control.key", root_ / "ca" / (authority + "-ca.pem")};
+}
+
+bool AdminFolder::HasRegions() const {
+  return ForRegion(kGlobalName).HasManifest();
 }
 
 bool AdminFolder::HasManifest() const {
@@ -81,12 +152,20 @@ bool AdminFolder::HasManifest() const {
 }
 
 Result<Manifest> AdminFolder::ReadManifest() const {
+  if (region_.empty() && HasRegions() && !HasManifest()) {
+    return InvalidArgument("--profile", (path_ / kRegionsName / "NAME").string(),
+                           "this command needs the folder of one region, or of the global cluster");
+  }
   if (!HasManifest()) {
     return InvalidArgument(
         "--profile", "the folder admin that `holdfast cluster init` has written",
         path_.string() + " is not an administrator's folder: it has no " + kManifestName);
   }
-  return ReadManifestFile(path_ / kManifestName);
+  if (region_.empty()) {
+    return ReadManifestFile(path_ / kManifestName);
+  }
+  HF_ASSIGN_OR_RETURN(const Sites sites, ReadSites());
+  return is_global() ? sites.global : *sites.FindRegion(region_);
 }
 
 Result<Manifest> AdminFolder::ReadWrittenManifest() const {
@@ -94,7 +173,7 @@ Result<Manifest> AdminFolder::ReadWrittenManifest() const {
     return ReadManifestFile(path_ / kWrittenName);
   }
   // Release 0.3.0 has not recorded it, but a removed identity has left its folder behind.
-  HF_ASSIGN_OR_RETURN(Manifest manifest, ReadManifest());
+  HF_ASSIGN_OR_RETURN(Manifest manifest, ReadManifestFile(path_ / kManifestName));
   HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, ListClients());
   HF_ASSIGN_OR_RETURN(TextMap files, ReadMachineFolder(FolderOf(manifest.machines.front())));
   manifest.issued_tokens = HashesOf(files[TokenFileOf(kAdminName)]);
@@ -110,13 +189,22 @@ Result<Manifest> AdminFolder::ReadWrittenManifest() const {
 }
 
 Result<std::vector<std::string>> AdminFolder::ListClients() const {
-  return Exists(path_ / "clients") ? storage::PosixFileSystem().List(path_ / "clients")
+  return Exists(root_ / "clients") ? storage::PosixFileSystem().List(root_ / "clients")
                                    : std::vector<std::string>();
+}
+
+Result<std::vector<Path>> AdminFolder::ListHomes() const {
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, ListClients());
+  std::vector<Path> homes = {root_};
+  for (const std::string& name : names) {
+    homes.push_back(HomeOf(name));
+  }
+  return homes;
 }
 
 Result<Notes> AdminFolder::Initialize(Manifest manifest, bool wants_permit) const {
   std::error_code ignored;
-  manifest.location = std::filesystem::absolute(path_, ignored);
+  manifest.location = std::filesystem::absolute(root_, ignored);
   const bool was_written = HasManifest() || Exists(path_ / kWrittenName);
   HF_ASSIGN_OR_RETURN(const Manifest before, was_written ? ReadWrittenManifest() : manifest);
   std::map<std::string, FolderPlan> plans;
@@ -128,16 +216,21 @@ Result<Notes> AdminFolder::Initialize(Manifest manifest, bool wants_permit) cons
     plans[machine.name] = *plan;
   }
   if (!HasManifest()) {
-    HF_RETURN_IF_ERROR(authorities().CreateIfMissing(kNodeAuthority));
+    HF_RETURN_IF_ERROR(authorities().CreateIfMissing(authorities().node_authority()));
     HF_RETURN_IF_ERROR(authorities().CreateIfMissing(kApiAuthority));
   }
-  HF_RETURN_IF_ERROR(authorities().WriteOwnCertificate(manifest, path_));
+  HF_RETURN_IF_ERROR(authorities().WriteOwnCertificate(manifest, control_path()));
   Notes notes;
   HF_RETURN_IF_ERROR(UpdateClients(before, manifest, notes));
   manifest.issued_tokens.clear();
   for (const ClientIdentity& identity : manifest.identities) {
     HF_ASSIGN_OR_RETURN(const std::string token, CreateClient(manifest, identity));
     manifest.issued_tokens.merge(HashesOf(token));
+  }
+  HF_ASSIGN_OR_RETURN(const std::vector<Path> homes, ListHomes());
+  for (const Path& home : homes) {
+    const bool needs_profile = !region_.empty() && Exists(home / kProfileOwnerFile);
+    HF_RETURN_IF_ERROR(needs_profile ? WriteProfile(manifest, home) : Status());
   }
   for (const Machine& machine : manifest.machines) {
     HF_RETURN_IF_ERROR(AddClientTokens(manifest, before.issued_tokens, plans[machine.name]));
@@ -155,17 +248,55 @@ Result<Notes> AdminFolder::UpdateMachines(const Machines& machines) const {
   HF_ASSIGN_OR_RETURN(const Manifest before, ReadWrittenManifest());
   Manifest written = before;
   written.machines = manifest.machines = machines;
+  written.voters = manifest.voters;
   Notes notes;
   HF_RETURN_IF_ERROR(UpdateClients(before, written, notes));
   for (const Machine& machine : machines) {
     const Path config = FolderOf(machine) / kConfigName;
-    if (const Status done = UpdateMachineList(config, machines); !done.ok() && Exists(config)) {
+    if (const Status done = UpdateMachineLists(config, manifest); !done.ok() && Exists(config)) {
       notes.push_back(config.string() + " keeps the old list: " + done.error().message);
     }
   }
   HF_RETURN_IF_ERROR(StoreFile(path_ / kManifestName, ManifestToJson(manifest)));
   HF_RETURN_IF_ERROR(StoreFile(path_ / kWrittenName, ManifestToJson(written)));
+  HF_ASSIGN_OR_RETURN(const Sites sites, is_global() ? ReadSites() : Sites());
+  for (const Manifest& region : sites.regions) {
+    HF_ASSIGN_OR_RETURN(const Notes more, ForRegion(region.region).UpdateMachines(region.machines));
+    notes.insert(notes.end(), more.begin(), more.end());
+  }
   return notes;
+}
+
+// The manifest moves last, so that an interrupted run can be repeated.
+Status AdminFolder::TakeOverRoot() const {
+  HF_RETURN_IF_ERROR(StoreFile(root_ / "region", region_ + "\n"));
+  for (const Path name : {kWrittenName, "founded", kManifestName}) {
+    if (Exists(root_ / name)) {
+      HF_RETURN_IF_ERROR(StoreFile(path_ / name, ReadSmallFile(root_ / name)));
+      HF_RETURN_IF_ERROR(RemoveFile(root_ / name));
+    }
+  }
+  return {};
+}
+
+Status AdminFolder::Retire() const {
+  HF_ASSIGN_OR_RETURN(const Sites sites, ReadSites());
+  const auto heir = std::ranges::find_if(
+      sites.regions, [this](const Manifest& other) { return other.region != region_; });
+  if (LendsProfileToRoot() && heir != sites.regions.end()) {
+    for (const char* name : {"endpoints", "env", "global-endpoints", "region"}) {
+      HF_RETURN_IF_ERROR(StoreFile(root_ / name, ClientTexts(*heir, root_).at(name)));
+    }
+  }
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, ListClients());
+  for (const std::string& name : names) {
+    HF_RETURN_IF_ERROR(RemoveAll(ProfileIn(HomeOf(name))));
+  }
+  HF_RETURN_IF_ERROR(RemoveAll(tier_key_path()));
+  const Path removed = root_ / "removed" / region_;
+  HF_RETURN_IF_ERROR(RemoveAll(removed));
+  HF_RETURN_IF_ERROR(storage::PosixFileSystem().CreateDirectory(removed.parent_path()));
+  return Move(path_, removed);
 }
 
 Result<FolderPlan> AdminFolder::PlanMachine(const Manifest& before, const Manifest& manifest,
@@ -230,6 +361,15 @@ Status AdminFolder::WriteMachine(const Manifest& manifest, const Machine& machin
   for (const std::string& note : plan.notes) {
     notes.push_back(folder.string() + ": " + note);
   }
+  if (!manifest.voters.empty()) {
+    HF_ASSIGN_OR_RETURN(CredentialTexts files,
+                        authorities().PrepareTierCredentials(region_, tier_key_path()));
+    HF_ASSIGN_OR_RETURN(files["global-ca.pem"],
+                        authorities().ReadAuthorityCertificate(kGlobalAuthority));
+    for (const auto& [name, text] : files) {
+      HF_RETURN_IF_ERROR(StoreFile(folder / kCredentialsName / name, text));
+    }
+  }
   HF_RETURN_IF_ERROR(authorities().WriteNodeCertificate(manifest, machine));
   return authorities().WriteApiCertificate(manifest, machine);
 }
@@ -250,13 +390,9 @@ Status AdminFolder::AddClientTokens(const Manifest& manifest, const TokenHashes&
 
 Result<std::string> AdminFolder::CreateClient(const Manifest& manifest,
                                               const ClientIdentity& identity) const {
-  const Path folder = FolderOf(identity);
+  const Path folder = HomeOf(identity.name);
   HF_RETURN_IF_ERROR(StoreFileOnce(folder / "token", auth::CreateToken() + "\n"));
-  HF_RETURN_IF_ERROR(StoreFileOnce(folder / "ca.pem", ReadSmallFile(path_ / "ca/api-ca.pem")));
-  for (const auto& [name, text] : ClientTexts(manifest, folder)) {
-    const bool is_needed = name != "prometheus.yml" || identity.role == "reader";
-    HF_RETURN_IF_ERROR(is_needed ? StoreFileOnce(folder / name, text) : Status());
-  }
+  HF_RETURN_IF_ERROR(WriteProfile(manifest, folder, identity.role == "reader"));
   HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(folder / "token"));
   const std::vector<std::string> token = TokensOf(text);
   if (token.size() != 1 || token[0].size() < 16) {
@@ -267,20 +403,48 @@ Result<std::string> AdminFolder::CreateClient(const Manifest& manifest,
   return token[0];
 }
 
+bool AdminFolder::LendsProfileToRoot() const {
+  return !region_.empty() && !is_global() &&
+         (!Exists(root_ / "region") ||
+          LinesOf(ReadOrEmpty(root_ / "region")) == std::vector{region_});
+}
+
+Status AdminFolder::WriteProfile(const Manifest& manifest, const Path& home, bool is_reader) const {
+  const Path folder = ProfileIn(home);
+  HF_RETURN_IF_ERROR(StoreFileOnce(home / "ca.pem", ReadSmallFile(root_ / "ca/api-ca.pem")));
+  for (const char* name : {"ca.pem", "token"}) {
+    if (folder != home && Exists(home / name)) {
+      HF_RETURN_IF_ERROR(StoreFile(folder / name, ReadSmallFile(home / name)));
+    }
+  }
+  if (home == root_ && LendsProfileToRoot()) {
+    HF_RETURN_IF_ERROR(CreateClientFiles(manifest, root_, /*is_reader=*/false));
+  }
+  return CreateClientFiles(manifest, folder, is_reader);
+}
+
 // The manifest does not list the identities in the log, but they have folders too.
 Status AdminFolder::UpdateClients(const Manifest& before, const Manifest& manifest,
                                   Notes& notes) const {
-  const auto texts = [this](const Manifest& from, const ClientIdentity& client) {
-    return ClientTexts(
-        from, AdminFolder(from.location.empty() ? path_ : Path(from.location)).FolderOf(client));
-  };
-  HF_ASSIGN_OR_RETURN(std::vector<std::string> names, ListClients());
-  names.emplace_back(kAdminName);
+  // Each pair has an identity, and the region whose folder has the profile.
+  std::vector<std::pair<std::string, std::string>> profiles = {{kAdminName, region_}};
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, ListClients());
   for (const std::string& name : names) {
-    const ClientIdentity client{name, {}};
-    const TextMap base = texts(before, client);
-    for (const auto& [file, wanted] : texts(manifest, client)) {
-      HF_RETURN_IF_ERROR(UpdateClientFile(FolderOf(client) / file, base.at(file), wanted, notes));
+    profiles.emplace_back(name, region_);
+  }
+  if (LendsProfileToRoot()) {
+    profiles.emplace_back(kAdminName, "");
+  }
+  for (const auto& profile : profiles) {
+    const ClientIdentity client{profile.first, {}};
+    const auto texts = [&](const Manifest& from) {
+      const AdminFolder then(from.location.empty() ? root_ : Path(from.location), profile.second);
+      return ClientTexts(from, then.FolderOf(client));
+    };
+    TextMap base = texts(before);
+    const Path folder = ForRegion(profile.second).FolderOf(client);
+    for (const auto& [file, wanted] : texts(manifest)) {
+      HF_RETURN_IF_ERROR(UpdateClientFile(folder / file, base[file], wanted, notes));
     }
   }
   return {};

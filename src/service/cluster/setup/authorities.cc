@@ -50,11 +50,11 @@ tls::CertificateRequest IssuerRequest(const Manifest& manifest, const Machine& m
 }  // namespace
 
 Status Authorities::WriteNodeCertificate(const Manifest& manifest, const Machine& machine) const {
-  const Path folder = parent_ / machine.name / kCredentialsName;
+  const Path folder = FolderOf(machine) / kCredentialsName;
   HF_RETURN_IF_ERROR(
-      WriteCertificate(kNodeAuthority, NodeRequest(manifest, machine), folder / "node"));
+      WriteCertificate(node_authority(), NodeRequest(manifest, machine), folder / "node"));
   // The operator may have added CAs, here or in the administrator's file.
-  HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kNodeAuthority));
+  HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(node_authority()));
   const std::string trusted = ReadOrEmpty(folder / "node-ca.pem");
   if (authority.find(trusted) != std::string::npos) {
     HF_RETURN_IF_ERROR(StoreFile(folder / "node-ca.pem", authority));
@@ -65,7 +65,7 @@ Status Authorities::WriteNodeCertificate(const Manifest& manifest, const Machine
 }
 
 Status Authorities::WriteApiCertificate(const Manifest& manifest, const Machine& machine) const {
-  const Path folder = parent_ / machine.name / kCredentialsName;
+  const Path folder = FolderOf(machine) / kCredentialsName;
   HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kApiAuthority));
   // With this file, root on the machine can connect after the administrator's folder is lost.
   HF_RETURN_IF_ERROR(StoreFileOnce(folder / "api-ca.pem", authority));
@@ -87,7 +87,7 @@ Status Authorities::WriteApiCertificate(const Manifest& manifest, const Machine&
 Result<MachineCertificates> Authorities::Renew(const Manifest& manifest, const Machine& machine,
                                                const MachineCertificates& current) const {
   HF_ASSIGN_OR_RETURN(const std::string node,
-                      Issue(kNodeAuthority, NodeRequest(manifest, machine), current.node));
+                      Issue(node_authority(), NodeRequest(manifest, machine), current.node));
   HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kApiAuthority));
   if (tls::IsSignedBy(current.issuer, authority)) {
     HF_ASSIGN_OR_RETURN(const std::string issuer,
@@ -104,7 +104,7 @@ Result<MachineCertificates> Authorities::Renew(const Manifest& manifest, const M
 
 Status Authorities::StoreRenewal(const Manifest& manifest, const Machine& machine,
                                  const MachineCertificates& renewed) const {
-  const Path folder = parent_ / machine.name / kCredentialsName;
+  const Path folder = FolderOf(machine) / kCredentialsName;
   if (!Exists(folder / "node.key")) {
     return {};
   }
@@ -124,13 +124,34 @@ Status Authorities::StoreRenewal(const Manifest& manifest, const Machine& machin
 }
 
 Status Authorities::WriteOwnCertificate(const Manifest& manifest, const Path& folder) const {
-  return WriteCertificate(kNodeAuthority,
+  return WriteCertificate(node_authority(),
                           {.public_key = {},
                            .common_name = kAdminCertificateName,
                            .hosts = {},
                            .for_client = true,
                            .life = Days(manifest.days)},
                           folder / "control");
+}
+
+Result<CredentialTexts> Authorities::PrepareTierCredentials(const std::string& region,
+                                                            const Path& folder) const {
+  HF_ASSIGN_OR_RETURN(const std::string authority, ReadAuthorityCertificate(kGlobalAuthority));
+  if (!tls::IsSignedBy(ReadOrEmpty(folder / "global.pem"), authority)) {
+    HF_RETURN_IF_ERROR(RemoveFile(folder / "global.pem"));
+    HF_RETURN_IF_ERROR(RemoveFile(folder / "global.key"));
+    HF_RETURN_IF_ERROR(WriteCertificate(kGlobalAuthority,
+                                        {.public_key = {},
+                                         .common_name = region,
+                                         .hosts = {kNodeCertificateName},
+                                         .for_client = true,
+                                         .life = Days(kAuthorityDays)},
+                                        folder / "global"));
+  }
+  CredentialTexts files;
+  for (const char* name : {"global.key", "global.pem"}) {
+    HF_ASSIGN_OR_RETURN(files[name], ReadSmallFile(folder / name));
+  }
+  return files;
 }
 
 Status Authorities::CreateIfMissing(const std::string& name) const {
@@ -152,7 +173,7 @@ Result<std::string> Authorities::Issue(const std::string& authority,
                                        tls::CertificateRequest request,
                                        const std::string& key_or_certificate) const {
   // Some machines may already refuse this CA.
-  if (Exists(path_ / "next-node")) {
+  if (Exists(path_ / "next-node") || Exists(path_ / "next-global")) {
     return BusyError(
         "no certificate is issued until you repeat and finish `holdfast cluster replace-ca`");
   }
@@ -166,7 +187,7 @@ Result<std::string> Authorities::Issue(const std::string& authority,
   }
   request.public_key = *public_key;
   // What no client sees lasts as long as its CA, unless that is one of release 0.3.0.
-  if ((authority == kNodeAuthority || request.is_intermediate) &&
+  if ((authority != kApiAuthority || request.is_intermediate) &&
       tls::AllowsIntermediates(*certificate)) {
     request.life = tls::ValidityOf(*certificate)->until - WallNow();
   }

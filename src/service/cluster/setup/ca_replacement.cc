@@ -1,6 +1,7 @@
 #include "service/cluster/setup/ca_replacement.h"
 
 #include <algorithm>
+#include <set>
 
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
@@ -22,12 +23,20 @@ std::string WithoutCertificates(const std::string& bundle, const std::string& un
 }  // namespace
 
 Result<std::vector<Path>> CaReplacement::ListClientFiles() const {
-  HF_ASSIGN_OR_RETURN(const std::vector<std::string> clients, folder_.ListClients());
-  std::vector<Path> paths = {folder_.path() / "ca.pem"};
-  for (const std::string& client : clients) {
-    paths.push_back(folder_.path() / "clients" / client / "ca.pem");
+  HF_ASSIGN_OR_RETURN(const std::vector<Path> homes, folder_.ListHomes());
+  HF_ASSIGN_OR_RETURN(const std::vector<AdminFolder> clusters, folder_.ListClusters());
+  std::set<Path> profiles(homes.begin(), homes.end());
+  for (const AdminFolder& cluster : clusters) {
+    for (const Path& home : homes) {
+      profiles.insert(cluster.ProfileIn(home));
+    }
   }
-  std::erase_if(paths, [&](const Path& path) { return name_ == kNodeAuthority || !Exists(path); });
+  std::vector<Path> paths;
+  for (const Path& profile : profiles) {
+    if (name_ == kApiAuthority && Exists(profile / "ca.pem")) {
+      paths.push_back(profile / "ca.pem");
+    }
+  }
   return paths;
 }
 
@@ -65,13 +74,28 @@ Result<CredentialTexts> CaReplacement::PlanTrust(const Machine& machine,
   return wanted == current.node_ca ? CredentialTexts() : CredentialTexts{{"node-ca.pem", wanted}};
 }
 
+Result<CredentialTexts> CaReplacement::PlanTierFiles(const AdminFolder& region,
+                                                     const Machine& machine,
+                                                     std::uint64_t step) const {
+  CredentialTexts files;
+  if (step >= 2) {
+    HF_ASSIGN_OR_RETURN(files, folder_.NextAuthority(name_).PrepareTierCredentials(
+                                   region.region(), region.tier_key_path()));
+  }
+  files["global-ca.pem"] = ReadNew() + (step < 3 ? ReadOld() : "");
+  for (const auto& [name, text] : files) {
+    HF_RETURN_IF_ERROR(StoreFile(region.FolderOf(machine) / kCredentialsName / name, text));
+  }
+  return files;
+}
+
 bool CaReplacement::HasOldApiCertificate(const std::string& chain) const {
   return tls::IsSignedBy(chain, ReadOld());
 }
 
 Result<CredentialTexts> CaReplacement::PlanKeys(const Manifest& manifest, const Machine& machine,
                                                 const MachineCertificates& current) const {
-  const bool is_node = name_ == kNodeAuthority;
+  const bool is_node = name_ != kApiAuthority;
   const Path folder = folder_.FolderOf(machine) / kCredentialsName;
   // `init` may have issued the folder's certificate again since the machine got its new one.
   const bool is_api_done = tls::IsSignedBy(current.api, ReadNew())
@@ -113,14 +137,14 @@ Status CaReplacement::Finish() const {
   }
   for (const char* name : {"control.key", "control.pem"}) {
     HF_RETURN_IF_ERROR(Exists(next_ / name)
-                           ? StoreFile(folder_.path() / name, ReadSmallFile(next_ / name))
+                           ? StoreFile(folder_.control_path() / name, ReadSmallFile(next_ / name))
                            : Status());
   }
   for (const std::string& name : {name_ + "-ca.key", name_ + "-ca.pem"}) {
-    HF_RETURN_IF_ERROR(StoreFile(folder_.path() / "ca" / name, ReadSmallFile(next_ / name)));
+    HF_RETURN_IF_ERROR(StoreFile(folder_.root() / "ca" / name, ReadSmallFile(next_ / name)));
   }
   // Half of the folder must never look like a replacement that has just begun.
-  const Path finished = folder_.path() / "ca/finished";
+  const Path finished = folder_.root() / "ca/finished";
   HF_RETURN_IF_ERROR(RemoveAll(finished));
   HF_RETURN_IF_ERROR(Move(next_, finished));
   return RemoveAll(finished);

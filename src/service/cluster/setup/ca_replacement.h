@@ -3,6 +3,7 @@
 // docs/internals/protocols/supervisor.md gives the order of the steps.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,7 +14,7 @@ namespace holdfast::cluster {
 
 class CaReplacement {
  public:
-  // `name` is kNodeAuthority or kApiAuthority. The folder must outlive the object.
+  // `name` is that of a CA. The folder must outlive the object.
   CaReplacement(const AdminFolder& folder, std::string name)
       : folder_(folder), name_(std::move(name)), next_(folder.NextPath(name_)) {}
 
@@ -29,6 +30,10 @@ class CaReplacement {
   // The keys are new too, since a thief could use any certificate for an old one.
   Result<CredentialTexts> PlanKeys(const Manifest& manifest, const Machine& machine,
                                    const MachineCertificates& current) const;
+  // Returns the files for the global tier that a machine of the region has after this step, from 1
+  // to 3. They are also put into its folder. The CA must be the global cluster's.
+  Result<CredentialTexts> PlanTierFiles(const AdminFolder& region, const Machine& machine,
+                                        std::uint64_t step) const;
   // Whether the machine's certificate for the API is from a CA that is being replaced.
   bool HasOldApiCertificate(const std::string& chain) const;
 
@@ -39,7 +44,7 @@ class CaReplacement {
   std::string ReadNew() const { return ReadOrEmpty(next_ / (name_ + "-ca.pem")); }
   // Returns the CAs that are being replaced, which never include one of the user.
   std::string ReadOld() const;
-  Path current_path() const { return folder_.path() / "ca" / (name_ + "-ca.pem"); }
+  Path current_path() const { return folder_.root() / "ca" / (name_ + "-ca.pem"); }
   // Returns the CA files of the administrator and the clients, or none for the nodes' CA.
   Result<std::vector<Path>> ListClientFiles() const;
 

@@ -9,6 +9,8 @@
 #include <fmt/format.h>
 
 #include "common/base/text_file.h"
+#include "common/base/value_text.h"
+#include "service/cluster/setup/sites.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -17,11 +19,11 @@ constexpr const char* kMachineConfig =
     R"(# The configuration of the machine {name}. `holdfast cluster` keeps your edits.
 # Relative paths count from the folder.
 
-{data_line}
-{audit_line}{audit_limits}
+data_dir = "data"
+audit_log = "audit.jsonl"{audit_limits}
 listen = "{listen}"
 http_listen = "{http_listen}"
-initial_feature_level = "latest"
+initial_feature_level = "latest"{batch_limit}
 {backups}
 [tls]
 cert = "credentials/api.pem"
@@ -36,7 +38,7 @@ key = "credentials/node.key"
 
 [cluster]
 nodes = "{nodes}"
-permit_file = "{permit}"
+permit_file = "{permit}"{timeouts}
 
 [etcd]
 quota_bytes = "8GiB"
@@ -44,6 +46,20 @@ quota_bytes = "8GiB"
 [ttl]
 failover = "2s"
 )";
+
+constexpr const char* kRegionTable = R"(
+[global]
+region = "{}"
+etcd = "{}"
+follow_voters = true
+validity = "{}"
+ca = "credentials/global-ca.pem"
+cert = "credentials/global.pem"
+key = "credentials/global.key"
+)";
+
+// The regions' renewals share etcd with the log, in which only one batch is under way at a time.
+constexpr const char* kGlobalBatchLimit = "\nbatch_bytes = \"256KiB\"";
 
 constexpr const char* kAuditLimits = R"(
 audit_file_bytes = "32MiB"
@@ -57,30 +73,48 @@ dir = "backups"
 )";
 
 constexpr const char* kPrometheusJob = R"(scrape_configs:
-  - job_name: holdfast
+  - job_name: holdfast{1}
     scheme: https
     tls_config:
       ca_file: ca.pem
     authorization:
       credentials_file: token
     static_configs:
-      - targets: ["{}"]
+      - targets: ["{0}"]{2}
 )";
 
 }  // namespace
 
+std::vector<std::pair<std::string, std::string>> ServicePaths::ListReplacements() const {
+  const auto pair = [](const char* key, const char* own, const char* service) {
+    return std::pair(fmt::format("{} = \"{}\"", key, own),
+                     fmt::format("{} = \"{}\"", key, service));
+  };
+  return {pair("data_dir", "data", data_directory), pair("audit_log", "audit.jsonl", audit_log),
+          pair("dir", "backups", backup_folder)};
+}
+
 std::string MachineConfigText(const Manifest& manifest, const Machine& machine) {
+  const std::string timeouts = fmt::format("\nround_trip = \"{}\"\nelection_timeout = \"{}\"",
+                                           FormatDuration(manifest.round_trip),
+                                           FormatDuration(ElectionTimeoutFor(manifest.round_trip)));
   const std::string host = IsOnLoopback(machine) ? machine.host : "0.0.0.0";
   const auto zone = manifest.zones.find(machine.name);
   std::string text = fmt::format(
-      kMachineConfig, fmt::arg("name", machine.name), fmt::arg("data_line", kDataLine),
-      fmt::arg("audit_line", kAuditLine),
+      kMachineConfig, fmt::arg("name", machine.name),
+      fmt::arg("batch_limit", manifest.is_global() ? kGlobalBatchLimit : ""),
+      fmt::arg("timeouts", manifest.is_global() ? timeouts : ""),
       fmt::arg("audit_limits", manifest.is_unattended ? kAuditLimits : ""),
       fmt::arg("backups", manifest.is_unattended ? kBackups : ""),
       fmt::arg("listen", machine.Address(Port::kClients, host)),
       fmt::arg("http_listen", machine.Address(Port::kHttp, host)),
       fmt::arg("zone", zone == manifest.zones.end() ? machine.name : zone->second),
       fmt::arg("nodes", FormatMachines(manifest.machines)), fmt::arg("permit", kPermitName));
+  if (!manifest.voters.empty()) {
+    text += fmt::format(kRegionTable, manifest.region,
+                        JoinAddresses(manifest.voters, Port::kEtcdClients),
+                        FormatDuration(ValidityFor(manifest.round_trip)));
+  }
   for (const ClientIdentity& identity : manifest.identities) {
     text += fmt::format(
         "\n[[identity]]\nname = \"{0}\"\nrole = \"{1}\"\ntoken_file = \"credentials/{0}.token\"\n",
@@ -102,10 +136,14 @@ std::string EnvironmentText(const std::string& endpoints, const Path& folder, bo
       QuoteForShell(whole / "token"));
 }
 
+// Jobs need different names, while the alert rules need one name and a label for each cluster.
 std::string PrometheusText(const Manifest& manifest) {
+  const std::string& region = manifest.region;
   return fmt::format(
       kPrometheusJob,
-      absl::StrReplaceAll(JoinAddresses(manifest.machines, Port::kHttp), {{",", "\", \""}}));
+      absl::StrReplaceAll(JoinAddresses(manifest.machines, Port::kHttp), {{",", "\", \""}}),
+      region.empty() ? "" : "-" + region,
+      region.empty() ? "" : "\n        labels: {job: holdfast, cluster: \"" + region + "\"}");
 }
 
 std::string UpdateLines(const std::string& base, const std::string& edited,

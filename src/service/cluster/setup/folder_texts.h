@@ -2,6 +2,8 @@
 #pragma once
 
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "service/cluster/setup/manifest.h"
 #include "service/cluster/supervisor/files.h"
@@ -12,13 +14,24 @@ namespace holdfast::cluster {
 inline constexpr const char* kConfigName = "holdfast.toml";
 inline constexpr const char* kCredentialsName = "credentials";
 inline constexpr const char* kPermitName = "credentials/permit";
-// These lines of a machine's configuration are replaced when it is installed as a service.
-inline constexpr const char* kDataLine = "data_dir = \"data\"";
-inline constexpr const char* kAuditLine = "audit_log = \"audit.jsonl\"";
-inline constexpr const char* kBackupLine = "dir = \"backups\"";
-inline constexpr const char* kServiceBackupLine = "dir = \"/var/lib/holdfast/backups\"";
-inline constexpr const char* kServiceDataLine = "data_dir = \"/var/lib/holdfast/cluster\"";
-inline constexpr const char* kServiceAuditLine = "audit_log = \"/var/log/holdfast/audit.jsonl\"";
+
+// Where a role keeps its files when it runs as a service.
+struct ServicePaths {
+  const char* config_folder;
+  const char* data_directory;
+  const char* audit_log;
+  const char* backup_folder;
+
+  // Returns pairs of a line in a folder's configuration, and of the one that takes its place.
+  std::vector<std::pair<std::string, std::string>> ListReplacements() const;
+};
+inline constexpr ServicePaths kServicePaths{"/etc/holdfast", "/var/lib/holdfast/cluster",
+                                            "/var/log/holdfast/audit.jsonl",
+                                            "/var/lib/holdfast/backups"};
+// These are for the voter on a region's machine.
+inline constexpr ServicePaths kVoterServicePaths{"/etc/holdfast/global", "/var/lib/holdfast/global",
+                                                 "/var/log/holdfast/global.jsonl",
+                                                 "/var/lib/holdfast/global-backups"};
 
 std::string MachineConfigText(const Manifest& manifest, const Machine& machine);
 // Returns the shell commands that point the command line and the libraries at a client's folder.

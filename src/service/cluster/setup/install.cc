@@ -30,15 +30,31 @@ namespace {
 
 // The unit names these paths and this user.
 constexpr const char* kUser = "holdfast";
-constexpr const char* kConfigFolder = "/etc/holdfast";
 constexpr const char* kStateFolder = "/var/lib/holdfast";
-constexpr const char* kDataDirectory = "/var/lib/holdfast/cluster";
 constexpr const char* kLogFolder = "/var/log/holdfast";
 constexpr const char* kLocalUnit = "/etc/systemd/system/holdfast.service";
 constexpr std::array kPackagedUnits = {"/lib/systemd/system/holdfast.service",
                                        "/usr/lib/systemd/system/holdfast.service"};
 // This copy of the last folder tells its changes from those that were made on the machine.
-constexpr const char* kLastFolder = "/etc/holdfast/last-installed";
+constexpr const char* kLastName = "last-installed";
+// A unit that an earlier release has installed lacks this line.
+constexpr const char* kVoterDropIn = "/etc/systemd/system/holdfast.service.d/global.conf";
+constexpr const char* kVoterDropInText =
+    "[Service]\nReadWritePaths=-/etc/holdfast/global/credentials\n";
+
+// A folder from `holdfast cluster init`, and where it is installed.
+struct Role {
+  Path folder;
+  ServicePaths paths;
+  InstallSources sources = {};
+  FolderPlan plan = {};
+
+  Path config() const { return Path(paths.config_folder) / kConfigName; }
+  bool IsInPlace() const {
+    std::error_code ignored;
+    return std::filesystem::equivalent(folder, paths.config_folder, ignored);
+  }
+};
 
 struct Owner {
   uid_t user = 0;
@@ -101,33 +117,40 @@ Status WriteRootFile(const Path& path, const std::string& text, gid_t group, mod
   return SetOwner(path, {0, group});
 }
 
-Result<InstallSources> ReadSources(const Path& folder) {
-  InstallSources sources;
-  HF_ASSIGN_OR_RETURN(sources.last, ReadMachineFolder(kLastFolder));
-  HF_ASSIGN_OR_RETURN(sources.machine, ReadMachineFolder(kConfigFolder));
-  HF_ASSIGN_OR_RETURN(sources.folder, ReadMachineFolder(folder));
+Status PlanRole(Role& role) {
+  const Path target = role.paths.config_folder;
+  const char* data_directory = role.paths.data_directory;
+  InstallSources& sources = role.sources;
+  HF_ASSIGN_OR_RETURN(sources.last, ReadMachineFolder(target / kLastName));
+  HF_ASSIGN_OR_RETURN(sources.machine, ReadMachineFolder(target));
+  HF_ASSIGN_OR_RETURN(sources.folder, ReadMachineFolder(role.folder));
   std::string& text = sources.folder[kConfigName];
-  absl::StrReplaceAll({{kDataLine, kServiceDataLine},
-                       {kAuditLine, kServiceAuditLine},
-                       {kBackupLine, kServiceBackupLine}},
-                      &text);
-  if (text.find(kDataDirectory) == std::string::npos) {
-    return InvalidArgument("data_dir", fmt::format("\"data\" or \"{}\"", kDataDirectory),
-                           fmt::format("the service keeps its data in {}, so {} needs the line {}",
-                                       kDataDirectory, (folder / kConfigName).string(), kDataLine));
+  absl::StrReplaceAll(role.paths.ListReplacements(), &text);
+  if (text.find(data_directory) == std::string::npos) {
+    return InvalidArgument(
+        "data_dir", fmt::format("\"data\" or \"{}\"", data_directory),
+        fmt::format("the service keeps its data in {}, so {} needs the line data_dir = \"data\"",
+                    data_directory, (role.folder / kConfigName).string()));
   }
-  return sources;
+  const Result<FolderPlan> plan =
+      role.IsInPlace() ? FolderPlan{sources.folder, {}} : PlanInstall(sources, WallNow());
+  if (!plan.ok()) {
+    return plan.error().WithContext(target.string());
+  }
+  role.plan = *plan;
+  return {};
 }
 
 // The service can put links among its credentials, and must not get a copy of what they lead to.
-Status WriteCredentials(const TextMap& files, const TextMap& before, const Owner& owner) {
-  HF_RETURN_IF_ERROR(MakeFolder(Path(kConfigFolder) / kCredentialsName, owner, 0700));
-  for (const auto& [name, text] : files) {
-    const Path target = Path(kConfigFolder) / name;
+Status WriteCredentials(const Role& role, const Owner& owner) {
+  const Path folder = role.paths.config_folder;
+  HF_RETURN_IF_ERROR(MakeFolder(folder / kCredentialsName, owner, 0700));
+  for (const auto& [name, text] : role.plan.files) {
+    const Path target = folder / name;
     if (name == kConfigName) {
       continue;
     }
-    const bool stays = FindText(before, name) == text;
+    const bool stays = FindText(role.sources.machine, name) == text;
     if (std::error_code ignored; !stays && std::filesystem::is_symlink(target, ignored)) {
       return AlreadyExistsError(target.string() + " is a link; update the file behind it yourself");
     }
@@ -137,8 +160,7 @@ Status WriteCredentials(const TextMap& files, const TextMap& before, const Owner
   return {};
 }
 
-Status WriteServiceConfig(const std::string& text, const Owner& owner) {
-  const Path target = Path(kConfigFolder) / kConfigName;
+Status WriteServiceConfig(const Path& target, const std::string& text, const Owner& owner) {
   const Result<std::string> before = ReadSmallFile(target);
   if (before.ok() && *before != text) {
     HF_RETURN_IF_ERROR(WriteRootFile(target.string() + ".old", *before, owner.group, 0640));
@@ -146,12 +168,33 @@ Status WriteServiceConfig(const std::string& text, const Owner& owner) {
   return WriteRootFile(target, text, owner.group, 0640);
 }
 
-Status RecordFolder(const Path& folder, TextMap files) {
+Status RecordFolder(const Role& role) {
+  TextMap files = role.sources.folder;
   files.erase(kPermitName);
   for (const auto& [name, text] : files) {
-    HF_RETURN_IF_ERROR(WritePrivateFile(Path(kLastFolder) / name, text));
+    HF_RETURN_IF_ERROR(WritePrivateFile(Path(role.paths.config_folder) / kLastName / name, text));
   }
-  return RemoveFile(folder / kPermitName);
+  return RemoveFile(role.folder / kPermitName);
+}
+
+Status WriteRole(const Role& role, const Owner& owner) {
+  HF_RETURN_IF_ERROR(MakeFolder(role.paths.config_folder, {0, owner.group}, 0750));
+  HF_RETURN_IF_ERROR(MakeFolder(role.paths.data_directory, owner, 0700));
+  HF_RETURN_IF_ERROR(WriteCredentials(role, owner));
+  HF_RETURN_IF_ERROR(WriteServiceConfig(role.config(), role.plan.files.at(kConfigName), owner));
+  return role.IsInPlace() ? Status() : RecordFolder(role);
+}
+
+// A witness has only a voter, which is then the service itself.
+std::vector<Role> FindRoles(const Path& folder) {
+  const Path voter = folder / kGlobalName;
+  if (!Exists(voter / kConfigName)) {
+    return {{folder, kServicePaths}};
+  }
+  if (!Exists(folder / kConfigName)) {
+    return {{voter, kServicePaths}};
+  }
+  return {{folder, kServicePaths}, {voter, kVoterServicePaths}};
 }
 
 Status InstallUnit() {
@@ -169,7 +212,7 @@ Status InstallUnit() {
 }
 
 // The folder is checked where it is, so that a mistake leaves the system unchanged.
-Status CheckFolder(const Path& folder) {
+Status CheckFolder(const Path& folder, const char* data_directory) {
   HF_ASSIGN_OR_RETURN(server::Config config, server::LoadConfig(folder / kConfigName, {}));
   if (config.cluster_nodes.empty()) {
     return InvalidArgument("FOLDER", "a machine's folder from `holdfast cluster init`",
@@ -179,9 +222,9 @@ Status CheckFolder(const Path& folder) {
     return AlreadyExistsError(
         fmt::format("this machine has already run from {0}; stop it, move {0} to {1}, and give it "
                     "to the user {2}",
-                    (folder / "data").string(), kDataDirectory, kUser));
+                    (folder / "data").string(), data_directory, kUser));
   }
-  config.data_dir = kDataDirectory;
+  config.data_dir = data_directory;
   config.audit_log = config.backup_dir = config.backup_command = "";
   HF_RETURN_IF_ERROR(PrepareMachine(config));
   return {};
@@ -190,7 +233,8 @@ Status CheckFolder(const Path& folder) {
 // Returns the data directory of the service that is being replaced, unless it has granted no token,
 // as the server that the Debian package starts.
 std::string FindUsedServer() {
-  const Result<server::Config> config = server::ReadConfig(Path(kConfigFolder) / kConfigName, {});
+  const Result<server::Config> config =
+      server::ReadConfig(Path(kServicePaths.config_folder) / kConfigName, {});
   if (!config.ok() || !config->cluster_nodes.empty() || config->data_dir.empty()) {
     return {};
   }
@@ -212,17 +256,39 @@ std::string FindUsedServer() {
   return state.ok() && state->machine->last_token() == 0 ? Path() : directory;
 }
 
+// Returns the data directory of the first role.
+Result<std::string> RestartService(const std::vector<Role>& roles, bool start) {
+  // An edit on the machine may be wrong, and then the service keeps running.
+  std::vector<MachineSetup> setups;
+  for (const Role& role : roles) {
+    HF_ASSIGN_OR_RETURN(const server::Config config, server::LoadConfig(role.config(), {}));
+    HF_ASSIGN_OR_RETURN(setups.emplace_back(), PrepareMachine(config));
+  }
+  HF_RETURN_IF_ERROR(RunProgram({"systemctl", "stop", "holdfast.service"}));
+  if (start) {
+    // A port in use is reported here, and not only in the service's log.
+    for (const MachineSetup& setup : setups) {
+      HF_RETURN_IF_ERROR(CheckPortsAreFree(setup));
+    }
+    HF_RETURN_IF_ERROR(RunProgram({"systemctl", "start", "holdfast.service"}));
+  }
+  return setups[0].config.data_dir;
+}
+
 }  // namespace
 
 Result<Installation> InstallService(const Path& folder, bool start) {
   if (geteuid() != 0) {
     return PermissionDeniedError("installing a service needs root; use sudo");
   }
+  std::vector<Role> roles = FindRoles(folder);
   if (FindOnPath("systemctl").empty()) {
     return NotFoundError("this machine has no systemd; run `holdfast server --config " +
-                         QuoteForShell(folder / kConfigName) + "` instead");
+                         QuoteForShell(roles[0].folder / kConfigName) + "` instead");
   }
-  HF_RETURN_IF_ERROR(CheckFolder(folder));
+  for (const Role& role : roles) {
+    HF_RETURN_IF_ERROR(CheckFolder(role.folder, role.paths.data_directory));
+  }
   const std::string earlier = FindUsedServer();
   if (!earlier.empty() && Exists(folder / kPermitName)) {
     return AlreadyExistsError(fmt::format(
@@ -231,36 +297,26 @@ Result<Installation> InstallService(const Path& folder, bool start) {
         "server, or stop it and move its data away",
         earlier));
   }
-  HF_ASSIGN_OR_RETURN(const InstallSources sources, ReadSources(folder));
-  std::error_code ignored;
-  const bool is_in_place = std::filesystem::equivalent(folder, kConfigFolder, ignored);
-  const Result<FolderPlan> plan =
-      is_in_place ? FolderPlan{sources.folder, {}} : PlanInstall(sources, WallNow());
-  if (!plan.ok()) {
-    return plan.error().WithContext(kConfigFolder);
+  for (Role& role : roles) {
+    HF_RETURN_IF_ERROR(PlanRole(role));
   }
   HF_RETURN_IF_ERROR(InstallUnit());
+  if (roles.size() > 1) {
+    HF_RETURN_IF_ERROR(MakeFolder(Path(kVoterDropIn).parent_path(), {}, 0755));
+    HF_RETURN_IF_ERROR(WriteRootFile(kVoterDropIn, kVoterDropInText, 0, 0644));
+  }
   HF_ASSIGN_OR_RETURN(const Owner owner, FindOrCreateUser());
-  HF_RETURN_IF_ERROR(MakeFolder(kConfigFolder, {0, owner.group}, 0750));
   HF_RETURN_IF_ERROR(MakeFolder(kStateFolder, owner, 0700));
-  HF_RETURN_IF_ERROR(MakeFolder(kDataDirectory, owner, 0700));
   HF_RETURN_IF_ERROR(MakeFolder(kLogFolder, owner, 0750));
-  HF_RETURN_IF_ERROR(WriteCredentials(plan->files, sources.machine, owner));
-  HF_RETURN_IF_ERROR(WriteServiceConfig(plan->files.at(kConfigName), owner));
-  HF_RETURN_IF_ERROR(is_in_place ? Status() : RecordFolder(folder, sources.folder));
+  Installation installation{roles[0].config(), {}, {}, {}};
+  for (const Role& role : roles) {
+    HF_RETURN_IF_ERROR(WriteRole(role, owner));
+    installation.kept.insert(installation.kept.end(), role.plan.notes.begin(),
+                             role.plan.notes.end());
+  }
   HF_RETURN_IF_ERROR(RunProgram({"systemctl", "daemon-reload"}));
   HF_RETURN_IF_ERROR(RunProgram({"systemctl", "enable", "holdfast.service"}));
-  Installation installation{Path(kConfigFolder) / kConfigName, {}, {}, plan->notes};
-  HF_ASSIGN_OR_RETURN(const server::Config config, server::LoadConfig(installation.config, {}));
-  // An edit on the machine may be wrong, and then the service keeps running.
-  HF_ASSIGN_OR_RETURN(const MachineSetup setup, PrepareMachine(config));
-  HF_RETURN_IF_ERROR(RunProgram({"systemctl", "stop", "holdfast.service"}));
-  if (start) {
-    // A port in use is reported here, and not only in the service's log.
-    HF_RETURN_IF_ERROR(CheckPortsAreFree(setup));
-    HF_RETURN_IF_ERROR(RunProgram({"systemctl", "start", "holdfast.service"}));
-  }
-  installation.data_directory = config.data_dir;
+  HF_ASSIGN_OR_RETURN(installation.data_directory, RestartService(roles, start));
   if (!earlier.empty()) {
     installation.note = fmt::format(
         "the server with the data in {} no longer runs; the cluster continues its fencing tokens "

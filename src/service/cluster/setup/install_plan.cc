@@ -97,7 +97,11 @@ Result<FolderPlan> PlanInstall(const InstallSources& sources, WallTime now) {
   const std::string config = FindText(sources.machine, kConfigName).value_or("");
   HF_ASSIGN_OR_RETURN(const TextMap own, ParseSettings(config));
   HF_ASSIGN_OR_RETURN(const TextMap wanted, ParseSettings(sources.folder.at(kConfigName)));
-  if (IsOfAnotherCluster(sources)) {
+  // The regions of one global cluster share their tokens too.
+  const bool is_of_another_region = own.contains("global.follow_voters") &&
+                                    wanted.contains("global.region") &&
+                                    FindText(own, "global.region") != wanted.at("global.region");
+  if (is_of_another_region || IsOfAnotherCluster(sources)) {
     return AlreadyExistsError(
         "it belongs to another cluster than the folder; to reuse this machine, stop the service, "
         "and move this directory and its data away");

@@ -104,6 +104,11 @@ std::string ManifestToJson(const Manifest& manifest) {
                                  {"unattended", manifest.is_unattended},
                                  {"issued_tokens", manifest.issued_tokens},
                                  {"location", manifest.location}};
+  if (!manifest.region.empty()) {
+    json["region"] = manifest.region;
+    json["round_trip_ms"] = ToMillis(manifest.round_trip);
+    json["voters"] = FormatMachines(manifest.voters);
+  }
   for (const ClientIdentity& identity : manifest.identities) {
     json["identities"].push_back(
         {{"name", identity.name}, {"role", identity.role}, {"namespaces", identity.namespaces}});
@@ -114,6 +119,7 @@ std::string ManifestToJson(const Manifest& manifest) {
 Result<Manifest> ManifestFromJson(const std::string& text) {
   Manifest manifest;
   std::string nodes;
+  std::string voters;
   try {
     const nlohmann::json json = nlohmann::json::parse(text);
     if (json.at("format").get<int>() != kFormat) {
@@ -127,6 +133,9 @@ Result<Manifest> ManifestFromJson(const std::string& text) {
     manifest.is_unattended = json.value("unattended", false);
     manifest.issued_tokens = json.value("issued_tokens", std::set<std::string>());
     manifest.location = json.value("location", "");
+    manifest.region = json.value("region", "");
+    manifest.round_trip = Millis(json.value("round_trip_ms", 0));
+    voters = json.value("voters", "");
     manifest.identities = {{kAdminName, "admin"}};
     for (const nlohmann::json& each : json.at("identities")) {
       SetIdentity(manifest, {each.at("name").get<std::string>(), each.at("role").get<std::string>(),
@@ -136,6 +145,8 @@ Result<Manifest> ManifestFromJson(const std::string& text) {
     return CorruptError(error.what());
   }
   HF_ASSIGN_OR_RETURN(manifest.machines, ParseMachines(nodes, "nodes"));
+  HF_ASSIGN_OR_RETURN(manifest.voters,
+                      voters.empty() ? Machines() : ParseMachines(voters, "voters"));
   HF_RETURN_IF_ERROR(CheckManifest(manifest));
   return manifest;
 }

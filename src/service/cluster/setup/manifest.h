@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/cluster/machines.h"
 
@@ -32,6 +33,13 @@ struct Manifest {
   // The hashes of the clients' tokens that the machines' folders have been given.
   std::set<std::string> issued_tokens;
   std::string location;  // The absolute path that the administrator's folder had then.
+
+  // The rest is set only if the cluster is a region, or the global cluster of regions.
+  std::string region;     // It is kGlobalName for the latter.
+  Duration round_trip{};  // The longest one between two sites.
+  Machines voters;        // A region's view of the global cluster, with its own machines first.
+
+  bool is_global() const { return region == kGlobalName; }
 };
 
 // The CAs are valid for this long, and so no certificate is valid for longer.

@@ -64,12 +64,14 @@ std::string TakeFiles(const MachineSettings& peer, const std::string& value, Fol
 
 Result<FolderPlan> InheritFrom(const Manifest& manifest, const Machine& machine,
                                const PeerSettings& peer, const TextMap& existing) {
-  const std::string text = absl::StrReplaceAll(
-      peer.settings.config,
-      {{kServiceDataLine, kDataLine},
-       {kServiceAuditLine, kAuditLine},
-       {kServiceBackupLine, kBackupLine},
-       {"of the machine " + peer.machine.name + ".", "of the machine " + machine.name + "."}});
+  std::vector<std::pair<std::string, std::string>> replacements = {
+      {"of the machine " + peer.machine.name + ".", "of the machine " + machine.name + "."}};
+  for (const ServicePaths& paths : {kServicePaths, kVoterServicePaths}) {
+    for (const auto& [own, service] : paths.ListReplacements()) {
+      replacements.emplace_back(service, own);
+    }
+  }
+  const std::string text = absl::StrReplaceAll(peer.settings.config, replacements);
   HF_ASSIGN_OR_RETURN(TextMap values, ParseSettings(text));
   HF_ASSIGN_OR_RETURN(const TextMap own, ParseSettings(MachineConfigText(manifest, machine)));
   FolderPlan plan;
@@ -95,6 +97,9 @@ Result<FolderPlan> InheritFrom(const Manifest& manifest, const Machine& machine,
     }
   }
   values["cluster.nodes"] = own.at("cluster.nodes");
+  if (own.contains("global.etcd")) {
+    values["global.etcd"] = own.at("global.etcd");
+  }
   values.erase("etcd.confirm_entry");
   HF_ASSIGN_OR_RETURN(plan.files[kConfigName], RewriteSettings(text, values));
   return plan;

@@ -41,16 +41,17 @@ std::string ExplainFailure(const std::string& address, const grpc::Status& statu
 
 }  // namespace
 
-Channels::Channels(const tls::TlsFiles& files, std::stop_token stop)
+Channels::Channels(const tls::TlsFiles& files, std::stop_token stop, bool wide_area)
     : credentials_(files.ca.empty() ? grpc::InsecureChannelCredentials()
                                     : tls::MakeChannelCredentials(files)),
-      stop_(std::move(stop)) {}
+      stop_(std::move(stop)),
+      wide_area_(wide_area) {}
 
 std::shared_ptr<grpc::Channel> Channels::ChannelTo(const std::string& address) {
   const std::lock_guard lock(mutex_);
   std::shared_ptr<grpc::Channel>& channel = channels_[address];
   if (channel == nullptr) {
-    channel = etcd::CreateEtcdChannel(address, credentials_, false);
+    channel = etcd::CreateEtcdChannel(address, credentials_, wide_area_);
   }
   return channel;
 }

@@ -25,7 +25,7 @@ namespace holdfast::cluster {
 class Channels {
  public:
   // Without a CA, connections do not use TLS. A request to `stop` ends all calls.
-  explicit Channels(const tls::TlsFiles& files, std::stop_token stop = {});
+  explicit Channels(const tls::TlsFiles& files, std::stop_token stop = {}, bool wide_area = false);
 
   // `method` has the form /package.Service/Method. An error names the likely cause. Unless it is
   // kInvalidArgument or kPermissionDenied, the call may have had its effect.
@@ -38,6 +38,7 @@ class Channels {
 
   const std::shared_ptr<grpc::ChannelCredentials> credentials_;
   const std::stop_token stop_;
+  const bool wide_area_;  // A connection may take longer then.
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
 };

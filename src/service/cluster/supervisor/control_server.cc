@@ -279,7 +279,11 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
 
   // etcd reads its CA only at its start, and no listener closes connections that it has accepted.
   std::string ReadTrust() const {
-    return ReadOrEmpty(setup_.config.node_ca) + ReadOrEmpty(setup_.config.node_key);
+    const server::Config& config = setup_.config;
+    return ReadOrEmpty(config.node_ca) + ReadOrEmpty(config.node_key) +
+           (config.global_follow_voters
+                ? ReadOrEmpty(config.global_ca) + ReadOrEmpty(config.global_key)
+                : "");
   }
 
   Status ReloadTls() {

@@ -16,10 +16,6 @@ namespace pb = etcdserverpb;
 namespace store = journal::etcd;
 
 // Every etcd.prefix begins with a slash, so no log contains this key.
-constexpr const char* kMachinesKey = "holdfast-cluster/machines";
-// Release 0.3.0 reads the list as plain text, so a duplicate takes the place of a checksum.
-constexpr const char* kDuplicateKey = "holdfast-cluster/machines-duplicate";
-
 constexpr Duration kReadTimeout = Seconds(1);
 constexpr Duration kChangeTimeout = Seconds(5);
 constexpr Duration kMaintenanceTimeout = Seconds(600);

@@ -131,6 +131,7 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_checks_copies(report.checks_copies);
   message.set_lacks_node_data(report.lacks_node_data);
   message.set_needs_restart(report.needs_restart);
+  message.set_awaits_tier(report.awaits_tier);
   message.mutable_warnings()->Assign(report.warnings.begin(), report.warnings.end());
 }
 
@@ -168,6 +169,7 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.checks_copies = message.checks_copies();
   report.lacks_node_data = message.lacks_node_data();
   report.needs_restart = message.needs_restart();
+  report.awaits_tier = message.awaits_tier();
   report.warnings.assign(message.warnings().begin(), message.warnings().end());
   return report;
 }

@@ -120,7 +120,8 @@ Reconciler::Reconciler(const MachineSetup& setup, const Launch& launch, SharedSt
       shared_(shared),
       directory_(setup.config.data_dir),
       initial_(InitialReport(setup)),
-      channels_(setup.node_files(), stop_.get_token()),
+      channels_(setup.node_files(), stop_.get_token(),
+                setup.config.cluster_round_trip > Duration::zero()),
       maintenance_({setup.config.etcd_quota_bytes, setup.config.cluster_defragment_after,
                     setup.config.cluster_follow_nodes}),
       member_({.name = "etcd", .environment = EtcdEnvironment(), .directory = directory_.path()}),
@@ -501,6 +502,7 @@ Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen
   report.view = report.has_quorum ? seen.view : std::nullopt;
   report.node_runs = local.node_runs;
   report.node_is_ready = node_.state().is_ready;
+  report.awaits_tier = report.node_is_ready && node_.state().awaits_tier;
   report.node_is_outdated = local.node_runs && node_machines_ != local.membership.machines;
   const Result<std::uint64_t> free = storage::PosixFileSystem().FreeSpace(directory_.path());
   report.free_bytes = free.ok() ? *free : 0;

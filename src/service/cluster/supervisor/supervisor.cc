@@ -2,8 +2,10 @@
 
 #include <csignal>
 #include <memory>
+#include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -78,8 +80,37 @@ class Supervisor {
   std::unique_ptr<Reconciler> reconciler_;
 };
 
+// Runs the supervisor of the global cluster, on a machine of a region that has a voter too.
+class VoterProcess {
+ public:
+  VoterProcess(const server::Config& config, const Launch& launch) {
+    const Path path = Path(launch.config_path).parent_path() / kGlobalName / "holdfast.toml";
+    if (config.global_follow_voters && Exists(path)) {
+      process_.KeepRunning({launch.node_command.front(), "server", "--config", path});
+    }
+  }
+
+  void Signal(int signal) { process_.Signal(signal); }
+  // Both roles stop at the same time, so that the service's timeout is enough.
+  void BeginStop() {
+    stop_ = std::jthread([this] { process_.Stop(); });
+  }
+
+ private:
+  static process::ChildProcess::Options CreateOptions() {
+    std::vector<std::string> environment = process::CurrentEnvironment();
+    environment.push_back(std::string(log::kLabelVariable) + "=" + kGlobalName);
+    return {.name = "the global cluster's supervisor",
+            .environment = std::move(environment),
+            .stop_timeout = Seconds(25)};
+  }
+
+  process::ChildProcess process_{CreateOptions()};
+  std::jthread stop_;
+};
+
 // Returns whether the machine is to start again.
-Result<bool> RunUntilSignal(Supervisor& supervisor, ControlServer& control,
+Result<bool> RunUntilSignal(Supervisor& supervisor, ControlServer& control, VoterProcess& voter,
                             const sigset_t& signals) {
   BootTime reloaded_at = BootNow();
   for (;;) {
@@ -88,6 +119,7 @@ Result<bool> RunUntilSignal(Supervisor& supervisor, ControlServer& control,
     control.RestoreRenewals();
     if (signal == SIGTERM || signal == SIGINT) {
       log::Info("the supervisor is stopping signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
+      voter.BeginStop();
       return false;
     }
     if (signal == kRestartSignal) {
@@ -95,6 +127,7 @@ Result<bool> RunUntilSignal(Supervisor& supervisor, ControlServer& control,
     }
     if (signal == SIGHUP || signal == SIGUSR1) {
       supervisor.SignalNode(signal == SIGHUP ? SIGHUP : SIGTERM);
+      voter.Signal(signal);
     }
     if (signal == SIGHUP || BootNow() - reloaded_at >= kReloadInterval) {
       reloaded_at = BootNow();
@@ -103,7 +136,7 @@ Result<bool> RunUntilSignal(Supervisor& supervisor, ControlServer& control,
   }
 }
 
-Result<bool> RunMachine(const server::Config& config, const Launch& launch,
+Result<bool> RunMachine(const server::Config& config, const Launch& launch, VoterProcess& voter,
                         const sigset_t& signals) {
   static_cast<void>(RestoreRetired(config));  // Otherwise the checks name the file that is wrong.
   HF_ASSIGN_OR_RETURN(MachineSetup setup, PrepareMachine(config));
@@ -119,7 +152,7 @@ Result<bool> RunMachine(const server::Config& config, const Launch& launch,
   log::Info("the supervisor has started name={} etcd={} data_dir={}", setup.self().name,
             setup.etcd.program, config.data_dir);
   Supervisor supervisor(setup, launch, shared);
-  return RunUntilSignal(supervisor, *control, signals);
+  return RunUntilSignal(supervisor, *control, voter, signals);
 }
 
 }  // namespace
@@ -132,8 +165,9 @@ Status RunSupervisor(const server::Config& config, const Launch& launch) {
   }
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   log::SetLevel(server::LogLevelOf(config));
+  VoterProcess voter(config, launch);
   for (bool runs = true; runs;) {
-    HF_ASSIGN_OR_RETURN(runs, RunMachine(config, launch, signals));
+    HF_ASSIGN_OR_RETURN(runs, RunMachine(config, launch, voter, signals));
   }
   return {};
 }

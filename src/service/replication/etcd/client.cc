@@ -119,10 +119,11 @@ class GrpcClient : public Client {
     if (options_.tls) {
       how = tls::MakeChannelCredentials(options_.files);
     }
+    const bool is_distant = options_.wide_area || options_.is_distant;
     for (const std::string& endpoint : options_.endpoints) {
       // The watch has a connection of its own: much that it brings must not hold up appends.
-      channels_.push_back(CreateEtcdChannel(endpoint, how, options_.wide_area));
-      watch_channels_.push_back(CreateEtcdChannel(endpoint, how, options_.wide_area));
+      channels_.push_back(CreateEtcdChannel(endpoint, how, is_distant));
+      watch_channels_.push_back(CreateEtcdChannel(endpoint, how, is_distant));
       logins_.push_back(std::make_unique<LoginKeeper>(
           options_, channels_.back(), queue_, [this, i = logins_.size()] { OnNewToken(i); }));
     }
@@ -240,6 +241,12 @@ class GrpcClient : public Client {
       Scan(i, timeout);
     }
     const std::lock_guard lock(mutex_);
+    last_latencies_.resize(all.size());
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      const Duration latency = all[i].answers ? latencies[i] : Duration::zero();
+      all[i].round_trip = std::min(latency, last_latencies_[i]);
+      last_latencies_[i] = latency;
+    }
     endpoints_.EndHealthCheck(all, latencies);
     if (std::string& problem = all[endpoints_.current()].access_problem; problem.empty()) {
       problem = denial_;
@@ -505,6 +512,7 @@ class GrpcClient : public Client {
 
   std::mutex mutex_;  // It may be held while that of a LoginKeeper is taken, but not the reverse.
   wire::EndpointSet endpoints_;
+  std::vector<Duration> last_latencies_;
   std::set<TxnCall*> calls_;
   std::string denial_;  // Why etcd has denied a transaction, unless a write has succeeded since.
   WatchCall* watch_ = nullptr;  // the one that counts

@@ -33,6 +33,7 @@ struct ClientOptions {
   // silent.
   bool wide_area = false;
   wire::KnownLog known_log = {};
+  bool is_distant = false;  // A connection may take longer, as it may with `wide_area`.
 };
 
 class Client {

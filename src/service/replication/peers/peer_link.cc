@@ -63,6 +63,7 @@ class GrpcPeerPort : public engine::PeerPort {
       : sink_(sink),
         queue_(queue),
         from_region_(std::move(from_region)),
+        is_distant_(tls.is_distant || !from_region_.empty()),
         on_end_(std::move(on_end)) {
     credentials_ = tls.files.certificate.empty() ? grpc::InsecureChannelCredentials()
                                                  : tls::MakeChannelCredentials(tls.files);
@@ -207,7 +208,7 @@ class GrpcPeerPort : public engine::PeerPort {
       arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);  // no limit
       arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 50);
       // gRPC takes this for the time that a connection may need, which is several round trips.
-      arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, from_region_.empty() ? 1000 : 3000);
+      arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, is_distant_ ? 3000 : 1000);
       arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
       arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
       arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
@@ -219,6 +220,7 @@ class GrpcPeerPort : public engine::PeerPort {
   engine::LinkSink& sink_;
   rpc::Queue& queue_;
   const std::string from_region_;
+  const bool is_distant_;
   const LinkEndHandler on_end_;
   std::shared_ptr<grpc::ChannelCredentials> credentials_;
   std::mutex mutex_;

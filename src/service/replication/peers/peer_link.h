@@ -17,6 +17,7 @@ namespace holdfast::peers {
 struct PeerTls {
   tls::TlsFiles files;             // none: in plain text
   std::vector<std::string> names;  // in the nodes' certificates; empty: any that the CA has signed
+  bool is_distant = false;         // The nodes are at several sites, so connecting takes longer.
 };
 
 // The metadata of a link that comes from another region: the name of that.

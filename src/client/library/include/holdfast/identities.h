@@ -30,6 +30,7 @@ struct IdentityInfo {
   struct Token {
     std::string id;
     std::optional<WallTime> added_at;  // A token in a file has none.
+    std::string sha256 = {};           // Nor has it this, with which a token can be copied.
   };
   CallerInfo caller;  // Its name, role and limits.
   bool scripts = true;

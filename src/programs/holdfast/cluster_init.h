@@ -1,0 +1,42 @@
+// Turns the options of `holdfast cluster init` into manifests, and writes their folders.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/cmdline/command_line.h"
+#include "service/cluster/setup/admin_folder.h"
+
+namespace holdfast::cli {
+
+struct InitOptions {
+  std::string directory = "holdfast-cluster";
+  std::vector<std::string> nodes;
+  std::map<std::string, std::string> zones;
+  std::vector<std::string> aliases;
+  std::vector<std::string> admins;
+  std::vector<std::string> apps;
+  std::vector<std::string> monitors;
+  std::optional<std::uint64_t> days;
+  std::vector<std::string> regions;
+  std::vector<std::string> witnesses;
+  std::optional<Duration> round_trip;
+  bool no_permit = false;
+  bool no_resolve = false;
+  bool is_trial = false;
+};
+
+// Writes the folders of one cluster, or of regions and their global cluster. The options add to
+// what an earlier run has recorded.
+Status WriteFolders(const Invocation& invocation, const InitOptions& options,
+                    const cluster::AdminFolder& root);
+
+// Writes the folders of one more region, which is given as NAME=HOST,..., and returns its manifest.
+Result<cluster::Manifest> WriteNewRegion(const Invocation& invocation,
+                                         const cluster::AdminFolder& root, const std::string& text,
+                                         bool no_resolve);
+
+}  // namespace holdfast::cli
