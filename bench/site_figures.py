@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
 """Measures three regions from `holdfast cluster init`, with TLS, in network namespaces that are 150 ms apart.
 
-usage: bench/site_figures.py HOLDFAST [--witness] [--round-trip MS] [--seconds N] [--cuts both,inbound,outbound]
+usage: bench/site_figures.py HOLDFAST [--witness] [--shift] [--round-trip MS] [--seconds N] [--cuts both,inbound,outbound]
 
 Each region has one machine, a fenced domain, and an agent with 150 requests/s for a global pool of 500/s with a burst
 of 6,000. With --witness, the third site is a witness, and each agent has 225 requests/s. The script measures acquires
-in their own region, and then cuts off each site in turn, after making it lead the global cluster and its etcd.
+in their own region, and then cuts off each site in turn, after making it lead the global cluster and its etcd. With
+--shift, the other regions also get the demand of a region that is cut off.
 """
 
 import argparse
 import contextlib
 import json
 import os
+import random
 import statistics
 import sys
 import tempfile
@@ -25,27 +27,28 @@ from lib import harness, machines, sites  # type: ignore[import]  # noqa: E402
 
 LAYOUT = {"eu": "a", "us": "b", "ap": "c"}
 RATE, BURST, DEMAND = 500, 6000, 450
-SETTLING_SECONDS = 20
+WARM_UP_SECONDS, SETTLING_SECONDS = 5, 20
 
 
 def share_admitted(takes: list[dict[str, Any]]) -> float:
-    return round(float(statistics.mean(take["admitted"] for take in takes)), 4)
+    return round(float(statistics.mean(take["admitted"] for take in takes)), 4) if takes else 0.0
 
 
 class Run:
-    def __init__(self, world: Any, regions: list[str]) -> None:
-        self.world, self.regions, self.domains = world, regions, 0
+    def __init__(self, world: Any, regions: list[str], shifts: bool) -> None:
+        self.world, self.regions, self.shifts, self.runs = world, regions, shifts, 0
         world.json("identity", "add", "shop")
-        world.json("quota", "create", "api", "--rate", f"{RATE}/s", "--burst", str(BURST), "--regions", ",".join(regions))
         for region in regions:
-            world.agent(LAYOUT[region], world.profile(region, "shop"), "--pools", "api")
-        self.takes = {region: world.client(LAYOUT[region], "takes", 7440, "api", DEMAND / len(regions))
-                      for region in regions}
+            world.agent(LAYOUT[region], world.profile(region, "shop"))
+
+    def send_takes(self, regions: list[str], demand: float) -> list[tuple[str, Any]]:
+        return [(region, self.world.client(LAYOUT[region], "takes", 7440, f"pool{self.runs}", demand / len(regions)))
+                for region in regions]
 
     def use_new_domain(self, owner: str, regions: list[str], rate: int) -> dict[str, Any]:
         """Returns a client in each region. No domain is promoted twice within a minute, so each run has its own."""
-        self.domains += 1
-        namespace = f"d{self.domains}.bench"
+        self.runs += 1
+        namespace = f"d{self.runs}.bench"
         self.world.json_in(owner, "namespace", "create", namespace, *sites.FENCED)
         clients = {region: self.world.client(LAYOUT[region], "locks", self.world.profile(region, "shop"), namespace, rate)
                    for region in regions}
@@ -63,33 +66,42 @@ class Run:
     def measure_cut(self, site: str, direction: str, seconds: float) -> dict[str, Any]:
         others = [region for region in self.regions if region != site]
         owner = site if site in self.regions else others[0]
-        self.world.wait_healthy()
         self.world.lead_global_from(f"{LAYOUT[site]}.example")
         clients = self.use_new_domain(owner, self.regions, 20)
+        self.world.json("quota", "create", f"pool{self.runs}", "--rate", f"{RATE}/s", "--burst", str(BURST),
+                        "--regions", ",".join(self.regions))
+        senders = self.send_takes(self.regions, DEMAND)
+        threading.Event().wait(WARM_UP_SECONDS + 6 * random.random())  # The cut comes at any time between renewals.
         began = time.monotonic()
         self.world.wan.cut(site, inbound=direction != "outbound", outbound=direction != "inbound")
+        if self.shifts and site in self.regions:
+            senders += self.send_takes(others, DEMAND / len(self.regions))
         threading.Event().wait(seconds)
         ended = time.monotonic()
         self.world.wan.heal()
+        self.world.wait_healthy()
         grants = [grant for client in clients.values() for grant in client.records()]
         served = sorted(grant["received"] for region in others for grant in clients[region].records(began, ended))
-        for client in clients.values():
+        takes = [{**take, "region": region} for region, client in senders for take in client.records()]
+        for client in [*clients.values(), *(client for _, client in senders)]:
             client.close()
+
+        def least_share(since: float, until: float) -> float:
+            return min(share_admitted([take for take in takes if take["region"] == region
+                                       and since <= take["received"] < until]) for region in others)
+
         return {"cut": site, "direction": direction, "second_owner": sites.find_second_owner(grants),
                 "longest_without_a_grant_s": round(max(b - a for a, b in zip([began, *served], [*served, ended])), 1),
-                "admitted_in_worst_second": min(share_admitted(self.takes[region].records(began + at, began + at + 1)
-                                                               or [{"admitted": False}])
-                                                for region in others for at in range(int(seconds))),
-                "admitted_before_20_s": min(share_admitted(self.takes[region].records(began, began + SETTLING_SECONDS))
-                                            for region in others),
-                "admitted_from_20_s": min(share_admitted(self.takes[region].records(began + SETTLING_SECONDS, ended))
-                                          for region in others)}
+                "admitted_in_worst_second": min(least_share(began + at, began + at + 1) for at in range(int(seconds))),
+                "admitted_from_20_s": least_share(began + SETTLING_SECONDS, ended),
+                "above_bound": round(sites.exceeds_bound([take for take in takes if take["admitted"]], RATE, BURST))}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("holdfast")
     parser.add_argument("--witness", action="store_true")
+    parser.add_argument("--shift", action="store_true")
     parser.add_argument("--round-trip", type=int, default=150)
     parser.add_argument("--seconds", type=int, default=30)
     parser.add_argument("--cuts", default="both,inbound,outbound")
@@ -102,14 +114,12 @@ def main() -> None:
     with (tempfile.TemporaryDirectory(prefix="holdfast-sites-") as folder,
           contextlib.closing(sites.Deployment(folder, LAYOUT, options.round_trip / 1e3)) as world):
         world.set_up(regions, LAYOUT["ap"] if options.witness else "", f"{options.round_trip}ms")
-        run = Run(world, regions)
+        run = Run(world, regions, options.shift)
         for region in regions:
             print(json.dumps(run.measure_latency(region, options.seconds / 3)), flush=True)
         for direction in options.cuts.split(","):
             for site in LAYOUT:
                 print(json.dumps(run.measure_cut(site, direction, options.seconds)), flush=True)
-        admitted = [take for client in run.takes.values() for take in client.records() if take["admitted"]]
-        print(json.dumps({"admitted": len(admitted), "above_bound": round(sites.exceeds_bound(admitted, RATE, BURST))}))
 
 
 if __name__ == "__main__":

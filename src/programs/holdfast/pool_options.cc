@@ -80,7 +80,7 @@ void AddLeasedOptions(Verb& verb, PoolOptions& options, bool change) {
                     : "Leased: regions whose agents may spend the pool")
       .Time("--lease", options.lease,
             "Leased: how long a region keeps admitting requests while the service is unreachable "
-            "(10s)")
+            "(10s, or 20s or more in a global cluster)")
       .Tokens("--reserve", options.reserve, 0,
               "Leased: tokens that each region may spend after its lease expires; 0 means none")
       .Flag(change ? "--unfunded,!--funded" : "--unfunded", options.unfunded,

@@ -1,4 +1,5 @@
 // The subcommands that create, change, show, list and delete quota pools.
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -9,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "common/base/status_macros.h"
 #include "programs/holdfast/central_output.h"
 #include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/pool_lookup.h"
@@ -100,6 +102,14 @@ int PrintSet(const Invocation& invocation, const PoolOptions& options, const Poo
   return PrintOk(invocation, std::move(output));
 }
 
+// When the site of its leader is lost, agents reach the global cluster again within two validities.
+// A lease bridges an outage of two thirds of its duration.
+Result<Duration> ChooseGlobalLease(const Connection& connection) {
+  HF_ASSIGN_OR_RETURN(const auto client, Connect(connection));
+  HF_ASSIGN_OR_RETURN(const client::RegionsStatus status, client->DescribeRegions());
+  return std::max<Duration>(Seconds(20), 3 * status.validity);
+}
+
 int CreatePool(const Invocation& invocation, const PoolOptions& options) {
   if (options.mode == "local") {
     return Fail(invocation,
@@ -107,9 +117,17 @@ int CreatePool(const Invocation& invocation, const PoolOptions& options) {
                                 "a local limit is not stored in the service: define it in the "
                                 "rules file of `holdfast agent`"));
   }
-  const auto plan = PlanNewPool(options);
+  auto plan = PlanNewPool(options);
   if (!plan.ok()) {
     return Fail(invocation, plan.error());
+  }
+  if (plan->mode == client::LimitMode::kLeased && !options.lease.has_value() &&
+      !invocation.connection.global_endpoints.empty()) {
+    const Result<Duration> lease = ChooseGlobalLease(invocation.connection);
+    if (!lease.ok()) {
+      return Fail(invocation, lease.error());
+    }
+    plan->leased.lease = *lease;
   }
   const auto create = [&](client::Client& client) {
     const auto present = FindPool(client, options.name);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
+#include "common/auth/token_hash.h"
 #include "common/base/status_macros.h"
 #include "service/cluster/setup/admin_folder.h"
 
@@ -65,6 +66,14 @@ std::string DescribeAccess(const IdentityList& list, const std::string& name) {
                      fmt::join(parts, "\n"));
 }
 
+// A service without client certificates refuses a new identity that has no token.
+Status AddWithoutToken(client::IdentityRequest request, client::Client& target) {
+  request.token_sha256 = auth::FormatTokenHash(auth::HashOfToken(auth::CreateToken()));
+  HF_RETURN_IF_ERROR(target.AddIdentity(request));
+  HF_RETURN_IF_ERROR(target.RevokeToken(request));
+  return {};
+}
+
 // Tokens are revoked before rights are added, so an interruption gives nobody more than they had.
 Status CopyIdentity(const IdentityInfo& wanted, const IdentityInfo& present,
                     client::Client& target) {
@@ -80,15 +89,11 @@ Status CopyIdentity(const IdentityInfo& wanted, const IdentityInfo& present,
       HF_RETURN_IF_ERROR(target.RevokeToken(request));
     }
   }
-  request.token_sha256.clear();
   for (const IdentityInfo::Token& token : wanted.tokens) {
     request.token_sha256 = token.sha256;
     HF_RETURN_IF_ERROR(target.AddIdentity(request));
   }
-  if (wanted.tokens.empty()) {
-    HF_RETURN_IF_ERROR(target.AddIdentity(request));
-  }
-  return {};
+  return wanted.tokens.empty() ? AddWithoutToken(request, target) : Status();
 }
 
 }  // namespace
@@ -155,7 +160,7 @@ Status CopyIdentities(const IdentityList& wanted, client::Client& target) {
   for (const auto& [name, identity] : wanted) {
     if (identity.removed && (!present.contains(name) || present[name].in_file)) {
       // Only a name that has existed can be denied to client certificates.
-      HF_RETURN_IF_ERROR(target.AddIdentity({.name = name, .role = "reader"}));
+      HF_RETURN_IF_ERROR(AddWithoutToken({.name = name, .reason = kCopyReason}, target));
       HF_RETURN_IF_ERROR(target.RemoveIdentity({.name = name, .reason = kCopyReason}));
     } else if (!identity.in_file && !identity.removed &&
                DescribeAccess(wanted, name) != DescribeAccess(present, name)) {

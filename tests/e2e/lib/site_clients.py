@@ -69,7 +69,7 @@ def locks(profile: str, namespace: str, rate: str) -> None:
                             request_id=os.urandom(8).hex())
         if "granted" in response:
             report(sent=sent, received=time.monotonic(), token=int(response["granted"]["fencing_token"]),
-                   region=response.get("home", {}).get("region"))
+                   region=response["granted"].get("region"))
 
 
 def flood(profile: str, pool: str, connections: str) -> None:
@@ -79,7 +79,7 @@ def flood(profile: str, pool: str, connections: str) -> None:
         keys = itertools.cycle([os.urandom(64).hex() for _ in range(2048)])
         while True:
             prices = [{"pool": pool, "key": next(keys)} for _ in range(256)]
-            if "results" in api.post("quota/central/take", 30, prices=prices):
+            if "results" in api.post("quota/take", 30, prices=prices):
                 report(received=time.monotonic(), prices=len(prices))
 
     for _ in range(int(connections)):

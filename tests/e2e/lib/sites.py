@@ -79,7 +79,8 @@ class Deployment(machines.Cluster):
             host.copy_folder()
             configs = sorted(host.folder.glob("**/holdfast.toml"), key=lambda path: len(path.parts))
             for config in configs:
-                config.write_text('snapshot_bytes = "1MiB"\n' + config.read_text())
+                if "snapshot_bytes" not in config.read_text():
+                    config.write_text('snapshot_bytes = "1MiB"\n' + config.read_text())
             host.config = str(configs[0])
             host.start()
 
