@@ -62,7 +62,8 @@ file(GLOB pages RELATIVE "${PROJECT_SOURCE_DIR}" CONFIGURE_DEPENDS
      "${PROJECT_SOURCE_DIR}/docs/start/*.md" "${PROJECT_SOURCE_DIR}/docs/guides/*.md")
 list(REMOVE_ITEM pages docs/guides/testing.md)  # e2e.client_testing_guide runs it, with the libraries installed.
 foreach(page IN LISTS pages ITEMS README.md docs/operating/cluster.md docs/operating/orders-recovery.md
-                                  docs/operating/external-etcd.md docs/operating/secure-setup.md)
+                                  docs/operating/external-etcd.md docs/operating/secure-setup.md
+                                  docs/operating/regions.md)
   get_filename_component(name "${page}" NAME_WE)
   string(REPLACE "-" "_" name "${name}")
   string(TOLOWER "${name}" name)

@@ -191,7 +191,10 @@ std::string Daemon::StateFilePath(const char* name) const {
 agent::RespFrontOptions Daemon::RespOptions() const {
   return {.listen = settings_.resp,
           .name_space = service_.namespace_name.empty() ? "default" : service_.namespace_name,
-          .pools = {.regions = settings_.pool_regions, .region = settings_.region},
+          .pools = {.regions = settings_.pool_regions,
+                    .region = settings_.region,
+                    .lease = settings_.global_endpoints.empty() ? client::PoolSpec().lease
+                                                                : kGlobalPoolLease},
           .throttle_mode = *ThrottleModeOf(settings_)};
 }
 

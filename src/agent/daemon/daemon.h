@@ -23,6 +23,10 @@
 
 namespace holdfast::agent_daemon {
 
+// The shortest default lease of a pool in a global cluster. Two thirds of it outlast a failover
+// across sites that are up to 150 ms apart.
+inline constexpr Duration kGlobalPoolLease = Seconds(20);
+
 // The flags of `holdfast agent`. Its --help describes each of them.
 struct AgentSettings {
   std::string region;

@@ -25,9 +25,10 @@ Result<PoolLookup> LookupFromError(Error error) {
   return error;
 }
 
+// A global cluster gets a namespace with its first pool.
 Result<PoolLookup> ReadLeasedLookup(const Result<std::string>& body) {
   if (!body.ok()) {
-    return LookupFromError(body.error());
+    return body.error().code == ErrorCode::kNotFound ? PoolLookup{} : LookupFromError(body.error());
   }
   const Result<client::Pool> pool = client::DecodeDescribePool(*body);
   if (!pool.ok()) {

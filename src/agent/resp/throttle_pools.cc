@@ -110,6 +110,7 @@ void ThrottlePools::OnDescribed(const std::string& pool, const Result<client::Po
   }
   // Keep whatever else an administrator has configured.
   client::PoolSpec spec = exists ? response->spec : client::PoolSpec{};
+  spec.lease = exists ? spec.lease : options_.lease;
   const client::PoolSize wanted{.rate = entry.wanted.rate, .burst = entry.wanted.burst};
   const bool has_regions = !AddRegions(spec);
   if (exists && (options_.regions.empty() || (has_regions && spec.limit == wanted))) {

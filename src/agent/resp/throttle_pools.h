@@ -33,6 +33,7 @@ class ThrottlePools {
     // The regions of the pools that it creates. If this is empty, it creates none.
     std::vector<std::string> regions;
     std::string region;  // The agent's own region, for the hint in error messages.
+    Duration lease = client::PoolSpec().lease;  // That of the pools that it creates.
   };
 
   explicit ThrottlePools(Options options) : options_(std::move(options)) {}

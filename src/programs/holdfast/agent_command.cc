@@ -153,7 +153,7 @@ void AddAgentCommand(CommandLine& line) {
             "HOST:PORT of a listener for Redis clients: HOLDFAST.ALLOW and CL.THROTTLE (off)")
       .Names("--create-pools", settings->pool_regions,
              "Create a leased pool for each new CL.THROTTLE key, shared by these regions; needs an "
-             "administrator's token")
+             "administrator's token, and the namespace must exist in a global cluster too")
       .Names("--make-pools", settings->pool_regions, "Older name of --create-pools")
       .Path("--data-dir", settings->state_directory,
             "Directory for the agent's ID and state. Without it, each start is a new agent, the "

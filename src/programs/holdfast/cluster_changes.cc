@@ -11,6 +11,7 @@
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "programs/holdfast/cluster_folders.h"
+#include "programs/holdfast/cluster_init.h"
 #include "service/cluster/maintenance.h"
 
 namespace holdfast::cli {
@@ -117,6 +118,10 @@ Result<Change> ChangeMachines(const ChangeOptions& options, ClusterAccess& acces
     HF_RETURN_IF_ERROR(CheckHosts(fresh, "HOST"));
   }
   HF_RETURN_IF_ERROR(CheckResize(seen, wanted));
+  if (access.manifest().is_global()) {
+    HF_ASSIGN_OR_RETURN(const cluster::Sites sites, access.folder().ReadSites());
+    HF_RETURN_IF_ERROR(CheckNewWitnesses(access.folder(), sites, fresh));
+  }
   Change change{wanted, fresh};
   if (!fresh.empty() && access.has_folder()) {
     HF_ASSIGN_OR_RETURN(

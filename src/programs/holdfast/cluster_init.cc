@@ -92,6 +92,16 @@ Status CheckFoldersAreNew(const AdminFolder& root, const Machines& machines) {
   return {};
 }
 
+Status CheckSites(const AdminFolder& root, const Sites& sites) {
+  HF_RETURN_IF_ERROR(sites.Check());
+  for (const Manifest& region : sites.regions) {
+    for (const Machine& machine : region.machines) {
+      HF_RETURN_IF_ERROR(root.CheckFolderIsFor(machine, region.region));
+    }
+  }
+  return CheckNewWitnesses(root, sites, sites.global.machines);
+}
+
 Status Initialize(const Invocation& invocation, const AdminFolder& root, const Manifest& manifest,
                   bool wants_permit) {
   HF_ASSIGN_OR_RETURN(const cluster::Notes notes,
@@ -227,7 +237,7 @@ Status WriteRegions(const Invocation& invocation, const InitOptions& options,
     HF_RETURN_IF_ERROR(CheckFoldersAreNew(root, manifest->machines));
   }
   sites.Link();
-  HF_RETURN_IF_ERROR(sites.Check());
+  HF_RETURN_IF_ERROR(CheckSites(root, sites));
   // Only a trial has permits, because `found` must know which clusters are new.
   HF_RETURN_IF_ERROR(Initialize(invocation, root, sites.global, options.is_trial));
   HF_RETURN_IF_ERROR(converted.empty() ? Status() : root.ForRegion(converted).TakeOverRoot());
@@ -243,6 +253,19 @@ Status WriteFolders(const Invocation& invocation, const InitOptions& options,
                     const AdminFolder& root) {
   return options.regions.empty() && !root.HasRegions() ? WriteCluster(invocation, options, root)
                                                        : WriteRegions(invocation, options, root);
+}
+
+Status CheckNewWitnesses(const AdminFolder& root, const Sites& sites, const Machines& voters) {
+  for (const Machine& voter : voters) {
+    const auto has_machine = [&](const Manifest& region) {
+      return FindMachine(region.machines, voter.name) != nullptr;
+    };
+    if (std::ranges::none_of(sites.regions, has_machine) &&
+        !cluster::Exists(root.ForRegion(cluster::kGlobalName).FolderOf(voter))) {
+      HF_RETURN_IF_ERROR(root.CheckFolderIsFor(voter, {}));
+    }
+  }
+  return {};
 }
 
 Result<Manifest> WriteNewRegion(const Invocation& invocation, const AdminFolder& root,
@@ -262,7 +285,7 @@ Result<Manifest> WriteNewRegion(const Invocation& invocation, const AdminFolder&
   Manifest& region = *std::ranges::find(sites.regions, name, &Manifest::region);
   region.machines = machines;
   sites.Link();
-  HF_RETURN_IF_ERROR(sites.Check());
+  HF_RETURN_IF_ERROR(CheckSites(root, sites));
   HF_RETURN_IF_ERROR(Initialize(invocation, root, region, /*wants_permit=*/false));
   return region;
 }

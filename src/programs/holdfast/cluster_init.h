@@ -34,6 +34,11 @@ struct InitOptions {
 Status WriteFolders(const Invocation& invocation, const InitOptions& options,
                     const cluster::AdminFolder& root);
 
+// Fails if one of these voters is a new witness, and would get the old folder of a region's
+// machine.
+Status CheckNewWitnesses(const cluster::AdminFolder& root, const cluster::Sites& sites,
+                         const cluster::Machines& voters);
+
 // Writes the folders of one more region, which is given as NAME=HOST,..., and returns its manifest.
 Result<cluster::Manifest> WriteNewRegion(const Invocation& invocation,
                                          const cluster::AdminFolder& root, const std::string& text,

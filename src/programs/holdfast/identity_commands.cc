@@ -1,9 +1,9 @@
 // The subcommands of `holdfast identity`, which manage the identities in the log.
 #include <algorithm>
-#include <atomic>
 #include <functional>
 #include <future>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -120,6 +120,10 @@ Object IdentityFields(const client::IdentityInfo& identity, Format format) {
   return fields;
 }
 
+bool IsRevokedToken(const Error& error) {
+  return error.code == ErrorCode::kAlreadyExists && error.field == "token";
+}
+
 // Calls `send` for all clusters at once, so that a lost region delays no revocation. A cluster that
 // does not know the identity counts as done if `may_be_unknown` is set. Fails if no cluster has
 // made the change.
@@ -163,7 +167,9 @@ Result<Object> SendIdentityChange(const Invocation& invocation, Targets& targets
   // Only a single server raises its level by itself.
   LevelNotice notice(invocation, *targets.clusters[0].client,
                      targets.clusters.size() == 1 ? kLevel : 1);
-  std::atomic<bool> has_changed = false;
+  std::mutex mutex;
+  std::vector<client::Client*> changed;
+  Status revoked;
   const auto send = [&](client::Client& client) -> Result<client::IdentityResult> {
     auto sent = (client.*kMethod)(request);
     // Only a new identity is a reason to raise the level, which cannot be undone.
@@ -172,21 +178,31 @@ Result<Object> SendIdentityChange(const Invocation& invocation, Targets& targets
     if (!creates && !sent.ok() && NeedsLevel(sent.error())) {
       return NotFoundError("there is no identity " + request.name);
     }
+    const std::lock_guard lock(mutex);
     if (sent.ok() && sent->changed) {
-      has_changed = true;
+      changed.push_back(&client);
+    } else if (!sent.ok() && IsRevokedToken(sent.error())) {
+      revoked = sent.error();
     }
     return sent;
   };
   const bool takes_away =
       kMethod == &client::Client::RemoveIdentity || kMethod == &client::Client::RevokeToken;
-  HF_ASSIGN_OR_RETURN(
-      const client::IdentityResult result,
+  const auto result =
       SendToAll<client::IdentityResult>(targets, takes_away, [&](client::Client& client) {
         return SendAtLevel(invocation, client, kLevel, [&] { return send(client); });
-      }));
+      });
+  // A newer cluster has never heard of the revocation, and must not keep the token.
+  for (client::Client* client : revoked.ok() ? std::vector<client::Client*>() : changed) {
+    const bool has_created = kMethod == &client::Client::AddIdentity && !request.update;
+    HF_RETURN_IF_ERROR(has_created ? client->RemoveIdentity(request)
+                                   : client->RevokeToken(request));
+  }
+  HF_RETURN_IF_ERROR(revoked);
+  HF_RETURN_IF_ERROR(result);
   notice.Print();
-  Object answer = IdentityFields(result.identity, invocation.format);
-  answer.push_back({"changed", has_changed.load()});
+  Object answer = IdentityFields(result->identity, invocation.format);
+  answer.push_back({"changed", !changed.empty()});
   return answer;
 }
 
@@ -216,8 +232,7 @@ Result<Object> SendWithToken(const Invocation& invocation, Targets& targets,
     if (ExitCodeOf(error) == kUsage || ExitCodeOf(error) == kNotPermitted) {
       profile.Abort();
     }
-    const bool is_revoked = error.code == ErrorCode::kAlreadyExists && error.field == "token";
-    return is_revoked && options.token_from == profile.token_file().string()
+    return IsRevokedToken(error) && options.token_from == profile.token_file().string()
                ? AlreadyExistsError(*options.token_from +
                                     " was revoked: delete that file to get a new token")
                : error;
@@ -261,7 +276,7 @@ Result<Object> RunIdentitySync(const Invocation& /*invocation*/, Targets& target
   }
   HF_ASSIGN_OR_RETURN(const IdentityList wanted, ListAllIdentities(*source->client));
   HF_RETURN_IF_ERROR(SendToAll<bool>(targets, false, [&](client::Client& client) -> Result<bool> {
-    HF_RETURN_IF_ERROR(CopyIdentities(wanted, client));
+    HF_RETURN_IF_ERROR(CopyIdentities(wanted, client, /*only_missing=*/false));
     return true;
   }));
   return Object{{"copied_from", options.source}};

@@ -30,13 +30,15 @@ Status CollectPages(std::vector<Pool>& pools, const Fetch& fetch) {
 
 // The global cluster gets a namespace with its first pool.
 bool LacksNamespace(const Error& error) {
-  return error.field == "namespace" && ExitCodeOf(error) == kUsage;
+  return error.code == ErrorCode::kNotFound && error.field == "namespace";
 }
 
 Result<std::unique_ptr<client::Client>> ConnectToGlobalCluster(Connection connection) {
   connection.endpoints = connection.global_endpoints;
   return Connect(connection);
 }
+
+}  // namespace
 
 Result<std::unique_ptr<client::Client>> ConnectForPool(const Connection& connection,
                                                        const std::string& name,
@@ -59,8 +61,6 @@ Result<std::unique_ptr<client::Client>> ConnectForPool(const Connection& connect
   }
   return creates_leased || (pool.ok() && pool->exists) ? std::move(global) : std::move(region);
 }
-
-}  // namespace
 
 int WithPoolClient(const Invocation& invocation, const std::string& name,
                    const std::function<int(client::Client&)>& ask, bool creates_leased) {

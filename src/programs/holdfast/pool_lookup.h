@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,9 +34,13 @@ struct AllPools {
 Result<AllPools> ListAllPools(client::Client& client, const Connection& connection,
                               const std::string& prefix);
 
-// Is WithClient for the cluster that has this pool. With a region's profile, that is the global
-// cluster if it has a leased pool of this name, or if the command `creates_leased`. A central pool
-// of the region comes first.
+// Connects to the cluster that has this pool. With a region's profile, that is the global cluster
+// if it has a leased pool of this name, or if the command `creates_leased`. A central pool of the
+// region comes first.
+Result<std::unique_ptr<client::Client>> ConnectForPool(const Connection& connection,
+                                                       const std::string& name,
+                                                       bool creates_leased = false);
+// Is WithClient for that cluster.
 int WithPoolClient(const Invocation& invocation, const std::string& name,
                    const std::function<int(client::Client&)>& ask, bool creates_leased = false);
 

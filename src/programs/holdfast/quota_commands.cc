@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/daemon/daemon.h"
 #include "client/connect/service.h"
 #include "common/base/status_macros.h"
 #include "programs/holdfast/central_output.h"
@@ -107,7 +108,7 @@ int PrintSet(const Invocation& invocation, const PoolOptions& options, const Poo
 Result<Duration> ChooseGlobalLease(const Connection& connection) {
   HF_ASSIGN_OR_RETURN(const auto client, Connect(connection));
   HF_ASSIGN_OR_RETURN(const client::RegionsStatus status, client->DescribeRegions());
-  return std::max<Duration>(Seconds(20), 3 * status.validity);
+  return std::max<Duration>(agent_daemon::kGlobalPoolLease, 3 * status.validity);
 }
 
 int CreatePool(const Invocation& invocation, const PoolOptions& options) {

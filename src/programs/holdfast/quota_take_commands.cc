@@ -71,8 +71,7 @@ Result<std::int64_t> ParseWindowStart(const std::string& field, std::string_view
 }
 
 // A server reports a leased pool as missing, and one without central pools refuses the method.
-int ExplainFailedTake(const Invocation& invocation, client::Client& client, const TakeFlags& flags,
-                      const Error& error) {
+int ExplainFailedTake(const Invocation& invocation, const TakeFlags& flags, const Error& error) {
   const std::string& name = flags.bucket.pool;
   const bool missing = error.code == ErrorCode::kNotFound && error.field == "pool";
   if (flags.agent || (!missing && error.code != ErrorCode::kUnsupported)) {
@@ -82,7 +81,8 @@ int ExplainFailedTake(const Invocation& invocation, client::Client& client, cons
                      flags.agent ? "quota take " + name + " --agent --cost 0" : "quota get " + name,
                  .instead = {}});
   }
-  const auto found = FindPool(client, name);
+  const auto owner = ConnectForPool(invocation.connection, name);
+  const auto found = owner.ok() ? FindPool(**owner, name) : owner.error();
   if (!found.ok() || found->central.exists) {
     return Fail(invocation, error);
   }
@@ -179,7 +179,7 @@ int RunTake(const Invocation& invocation, const TakeFlags& flags, TakeAction act
     if (const Status valid =
             level_notice.raised_to() == 0 ? Status() : CheckBeforeRaising(client, flags, price);
         !valid.ok()) {
-      return ExplainFailedTake(invocation, client, flags, valid.error());
+      return ExplainFailedTake(invocation, flags, valid.error());
     }
     const auto send = [&] {
       return flags.agent ? client.Allow({price}, options) : client.Take({price}, {}, options);
@@ -187,7 +187,7 @@ int RunTake(const Invocation& invocation, const TakeFlags& flags, TakeAction act
     const auto result =
         needs_level ? SendAtLevel(invocation, client, core::kPlansLevel, send) : send();
     if (!result.ok()) {
-      return ExplainFailedTake(invocation, client, flags, result.error());
+      return ExplainFailedTake(invocation, flags, result.error());
     }
     level_notice.Print();
     return PrintTake(invocation.format, price, *result, flags.wait.has_value());

@@ -1,6 +1,8 @@
 #include "programs/holdfast/region_changes.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 #include <vector>
 
 #include "common/base/errors.h"
@@ -39,6 +41,7 @@ Result<IdentityList> ReadAgreedIdentities(Deployment& regions) {
     if (!NeedsIdentities(*regions.accesses[i])) {
       Result<IdentityList> list = ListAllIdentities(*regions.clients[i].client);
       if (list.ok()) {
+        std::erase_if(*list, [](const auto& entry) { return entry.second.in_file; });
         lists[regions.clients[i].name] = std::move(*list);
       } else {
         failure =
@@ -54,6 +57,41 @@ Result<IdentityList> ReadAgreedIdentities(Deployment& regions) {
   return lists.empty() ? IdentityList() : lists.begin()->second;
 }
 
+// Returns the settings of the first machine that reports them.
+std::optional<cluster::PeerSettings> RequestAnySettings(ClusterAccess& access) {
+  for (const cluster::Contact& contact : access.Survey().contacts) {
+    if (contact.report.has_value()) {
+      if (const auto settings = access.client().GetSettings(contact.machine); settings.ok()) {
+        return cluster::PeerSettings{contact.machine, *settings};
+      }
+    }
+  }
+  return std::nullopt;
+}
+
+// A new cluster's folders come from the manifest, which does not know what was taken away in the
+// files of the running machines. Its machines must be up, and have not served anybody yet.
+Status CheckFileRights(const Invocation& invocation, ClusterAccess& fresh,
+                       const ClusterAccesses& accesses, Duration timeout) {
+  std::optional<cluster::PeerSettings> older;
+  for (const auto& access : accesses) {
+    if (!older.has_value() && access.get() != &fresh &&
+        cluster::Exists(access->folder().founded_path()) && !NeedsIdentities(*access)) {
+      older = RequestAnySettings(*access);
+    }
+  }
+  for (const cluster::Machine& machine : older.has_value() ? fresh.machines() : Machines()) {
+    Result<cluster::MachineSettings> own = cluster::MachineSettings();
+    HF_RETURN_IF_ERROR(WaitUntil(invocation, timeout, [&] {
+      own = fresh.client().GetSettings(machine);
+      return own.ok() ? "" : own.error().message;
+    }));
+    // NOLINTNEXTLINE(bugprone-unchecked-optional-access): the loop is empty without it
+    HF_RETURN_IF_ERROR(CheckNoMoreRights({machine, *own}, *older));
+  }
+  return {};
+}
+
 Status StartNewClusters(const Invocation& invocation, Deployment& regions, Duration timeout) {
   if (std::ranges::none_of(regions.accesses, [](auto& each) { return NeedsIdentities(*each); })) {
     return {};
@@ -66,7 +104,8 @@ Status StartNewClusters(const Invocation& invocation, Deployment& regions, Durat
   HF_ASSIGN_OR_RETURN(const IdentityList identities, ReadAgreedIdentities(regions));
   for (std::size_t i = 0; i < regions.accesses.size(); ++i) {
     if (NeedsIdentities(*regions.accesses[i])) {
-      HF_RETURN_IF_ERROR(CopyIdentities(identities, *regions.clients[i].client));
+      HF_RETURN_IF_ERROR(
+          CopyIdentities(identities, *regions.clients[i].client, /*only_missing=*/true));
       HF_RETURN_IF_ERROR(
           cluster::RemoveFile(regions.accesses[i]->folder().path() / kNeedsIdentitiesFile));
     }
@@ -94,6 +133,7 @@ Result<bool> FoundAndJoin(const Invocation& invocation, Deployment& regions, Dur
     if (!access->folder().is_global() && regions.Inspect().has_tier_lost_state) {
       return BusyError("the global tier has lost state; run `holdfast region recover` first");
     }
+    HF_RETURN_IF_ERROR(CheckFileRights(invocation, *access, regions.accesses, timeout));
     const Result<bool> founded = FoundCluster(invocation, *access, timeout);
     if (!founded.ok()) {
       return founded.error().WithContext(access->folder().region());

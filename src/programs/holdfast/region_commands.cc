@@ -167,9 +167,10 @@ int ShowMovePlan(const Invocation& invocation, const client::SteerRequest& reque
   });
 }
 
-// Sends the command, and repeats it while the service responds with PENDING.
+// Sends the command, and repeats it while the service responds with PENDING. `finish` sees each
+// response first.
 int Steer(const Invocation& invocation, const SteerOptions& options,
-          const std::function<Status()>& on_done = {}) {
+          const std::function<Status(client::SteerResult&)>& finish = {}) {
   client::SteerRequest request = options.request;
   request.verb = options.off ? client::SteerVerb::kThaw : request.verb;
   const auto end = std::chrono::steady_clock::now() + options.wait.value_or(kWaitDefault);
@@ -177,12 +178,12 @@ int Steer(const Invocation& invocation, const SteerOptions& options,
     std::string last_message;
     std::string reason = options.reason;  // Only the first request has it, so it is audited once.
     while (true) {
-      const auto result = client.SteerRegionsWithReason(request, std::exchange(reason, {}));
+      auto result = client.SteerRegionsWithReason(request, std::exchange(reason, {}));
       if (!result.ok()) {
         return Fail(invocation, result.error());
       }
-      if (result->outcome == client::SteerOutcome::kDone && on_done) {
-        if (const Status finished = on_done(); !finished.ok()) {
+      if (finish) {
+        if (const Status finished = finish(*result); !finished.ok()) {
           return Fail(invocation, finished.error());
         }
       }
@@ -218,22 +219,20 @@ int RemoveRegion(Invocation invocation, const SteerOptions& options) {
   if (!root.has_value() || sites->FindRegion(name) == nullptr) {
     return Steer(invocation, options);
   }
-  // The tier does not know a region that was added here, but has never run.
-  if (!cluster::Exists(root->ForRegion(name).founded_path())) {
-    if (const Status retired = RetireRegion(invocation, *root, name); !retired.ok()) {
-      return Fail(invocation, retired.error());
-    }
-    Print(invocation.format,
-          {{"outcome", "DONE"}, {"message", "region " + name + " has been removed"}});
-    return kDone;
-  }
   for (const cluster::Manifest& other : sites->regions) {
     if (invocation.connection.region == name && other.region != name) {
       invocation.connection.region = other.region;
       invocation.connection.endpoints = {JoinAddresses(other.machines, cluster::Port::kClients)};
     }
   }
-  return Steer(invocation, options, [&] { return RetireRegion(invocation, *root, name); });
+  return Steer(invocation, options, [&](client::SteerResult& result) {
+    // The tier does not know a region that was added here, but has never run.
+    if (result.message == "there is no region " + name) {
+      result = {client::SteerOutcome::kDone, "region " + name + " has been removed"};
+    }
+    return result.outcome == client::SteerOutcome::kDone ? RetireRegion(invocation, *root, name)
+                                                         : Status();
+  });
 }
 
 using AddOptions = std::function<void(Verb&, SteerOptions&)>;

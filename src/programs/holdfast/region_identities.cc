@@ -132,7 +132,9 @@ std::vector<std::string> DescribeDifferences(const IdentityLists& lists) {
   std::vector<std::string> differences;
   for (const std::string& name : names) {
     std::map<std::string, std::vector<std::string>> clusters_by_access;
+    bool is_in_files = true;
     for (const auto& [cluster, list] : lists) {
+      is_in_files = is_in_files && (!list.contains(name) || list.at(name).in_file);
       clusters_by_access[DescribeAccess(list, name)].push_back(cluster);
     }
     std::vector<std::string> groups;
@@ -142,18 +144,20 @@ std::vector<std::string> DescribeDifferences(const IdentityLists& lists) {
     }
     if (groups.size() > 1) {
       differences.push_back(fmt::format(
-          "the identity {} differs between {}; repeat the command that changed it, or run "
-          "`holdfast identity sync`",
-          name, absl::StrJoin(groups, " and ")));
+          "the identity {} differs between {}; {}", name, absl::StrJoin(groups, " and "),
+          is_in_files ? "make the machines' files agree"
+                      : "repeat the command that changed it, or run `holdfast identity sync`"));
     }
   }
   return differences;
 }
 
-Status CopyIdentities(const IdentityList& wanted, client::Client& target) {
+Status CopyIdentities(IdentityList wanted, client::Client& target, bool only_missing) {
   HF_ASSIGN_OR_RETURN(IdentityList present, ListAllIdentities(target));
   for (const auto& [name, identity] : present) {
-    if (!identity.in_file && !identity.removed && DescribeAccess(wanted, name).empty()) {
+    if (!identity.in_file && only_missing) {
+      wanted.erase(name);
+    } else if (!identity.in_file && !identity.removed && DescribeAccess(wanted, name).empty()) {
       HF_RETURN_IF_ERROR(target.RemoveIdentity({.name = name, .reason = kCopyReason}));
     }
   }

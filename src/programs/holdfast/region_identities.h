@@ -27,7 +27,8 @@ using IdentityLists = std::map<std::string, IdentityList>;         // The keys n
 Result<IdentityList> ListAllIdentities(client::Client& client);
 // Returns a sentence for each identity whose rights or tokens are not the same everywhere.
 std::vector<std::string> DescribeDifferences(const IdentityLists& lists);
-// Makes the identities in the target's log equal to `wanted`. It can be repeated.
-Status CopyIdentities(const IdentityList& wanted, client::Client& target);
+// Makes the identities in the target's log equal to `wanted`. With `only_missing`, it changes none
+// that the log has. It can be repeated.
+Status CopyIdentities(IdentityList wanted, client::Client& target, bool only_missing);
 
 }  // namespace holdfast::cli

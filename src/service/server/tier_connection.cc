@@ -8,6 +8,7 @@
 #include <absl/strings/str_split.h>
 #include <pthread.h>
 
+#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/periodic.h"
@@ -26,6 +27,7 @@ namespace wire = journal::etcd;
 constexpr Duration kVoterTimeout = Seconds(1);
 constexpr Duration kListTimeout = Seconds(2);
 constexpr Duration kCheckInterval = Seconds(2);
+constexpr Duration kComparisonTime = Seconds(4);
 
 Result<std::vector<std::string>> ReadMachineList(etcd::Client& client) {
   wire::Txn txn;
@@ -106,10 +108,18 @@ Result<TierConnection::Endpoints> TierConnection::ReadVoters(const Health& healt
 }
 
 Status TierConnection::SwitchTo(const Endpoints& voters, const std::stop_token& stop) {
+  HF_ASSIGN_OR_RETURN(std::unique_ptr<etcd::Client> client, Connect(voters));
+  // A client sends nothing before it has compared its endpoints, so the old one stays until then.
+  // Machines that are listed but have yet to join can prevent that.
+  const BootTime began = BootNow();
+  for (client->Health(kVoterTimeout, stop); !client->CheckEndpoints().ok();
+       client->Health(kVoterTimeout, stop)) {
+    if (BootNow() - began > kComparisonTime || !SleepUnlessStopped(stop, kCheckInterval)) {
+      return {};
+    }
+  }
   const std::string list = absl::StrJoin(voters, ",");
   log::Info("the voters of the global tier have changed voters={}", list);
-  HF_ASSIGN_OR_RETURN(std::unique_ptr<etcd::Client> client, Connect(voters));
-  client->Health(kVoterTimeout, stop);  // It sends nothing before it has compared the endpoints.
   endpoints_ = voters;
   std::unique_lock lock(mutex_);
   client_.swap(client);

@@ -62,14 +62,12 @@ def takes(port: str, pool: str, rate: str) -> None:
 
 
 def locks(profile: str, namespace: str, rate: str) -> None:
-    """A request that another region has to serve takes too long, so each grant shows that this region serves."""
     api = Api(profile)
     for sent in paced(float(rate)):
         response = api.post("locks/acquire", 1, namespace=namespace, resource=os.urandom(8).hex(), ttl="1s",
                             request_id=os.urandom(8).hex())
         if "granted" in response:
-            report(sent=sent, received=time.monotonic(), token=int(response["granted"]["fencing_token"]),
-                   region=response["granted"].get("region"))
+            report(sent=sent, received=time.monotonic(), token=int(response["granted"]["fencing_token"]))
 
 
 def flood(profile: str, pool: str, connections: str) -> None:

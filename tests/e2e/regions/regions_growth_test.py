@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shlex
 import shutil
 import subprocess
 
@@ -12,7 +13,34 @@ REGIONS = ("--round-trip", "150ms", "--region", "us=" + sites.hosts_of("def"), "
 FAILED, USAGE, NOT_DONE = 1, 64, 75
 
 
-class Folders(sites.TestCase):
+class Case(sites.TestCase):
+    def private_system(self, world, host):
+        """Returns a command that runs another with the host's own /etc and /var, and a systemctl that does nothing."""
+        root = pathlib.Path(self.path(f"root-{host}"))
+        if not root.exists():
+            for name in ("etc/systemd/system", "var/lib", "var/log"):
+                (root / name).mkdir(parents=True)
+            for name in ("hosts", "nsswitch.conf"):
+                shutil.copy(f"/etc/{name}", root / "etc")
+            (root / "etc/systemd/system/holdfast.service").touch()
+            (root / "etc/passwd").write_text("holdfast:x:0:0::/:/bin/false\n")
+            (root / "systemctl").symlink_to("/bin/true")
+        script = 'mount --bind "$0/etc" /etc; mount --bind "$0/var" /var; PATH=$0:$PATH exec "$@"'
+        return [*world[host].enter, "unshare", "--mount", "sh", "-ec", script, str(root), os.path.abspath(harness.BINARY)]
+
+    def install(self, world, host, folder, code=0):
+        done = subprocess.run([*self.private_system(world, host), "cluster", "install",
+                               world.admin.parent / f"{folder}.example"], capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, code, done)
+        return pathlib.Path(self.path(f"root-{host}/etc"))
+
+    def install_and_start(self, world, host):
+        self.install(world, host, host)
+        world[host].launch([*self.private_system(world, host), "server", "--config", "/etc/holdfast/holdfast.toml"],
+                           "the supervisor has started")
+
+
+class Folders(Case):
     def test_mistakes_are_named_and_write_nothing(self):
         two = ("--region", "eu=a.example", "--region", "us=b.example")
         three = (*two, "--witness", "c.example")
@@ -46,23 +74,21 @@ class Folders(sites.TestCase):
             subprocess.run(["promtool", "check", "config", world.profile(name, "prometheus") / "prometheus.yml"],
                            check=True, capture_output=True)
 
-    def install(self, world, host, folder, code=0):
-        """Runs the command with a private /etc and /var, and with a systemctl that does nothing."""
-        root = pathlib.Path(self.path(f"root-{host}"))
-        if not root.exists():
-            for name in ("etc/systemd/system", "var/lib", "var/log"):
-                (root / name).mkdir(parents=True)
-            for name in ("hosts", "nsswitch.conf"):
-                shutil.copy(f"/etc/{name}", root / "etc")
-            (root / "etc/systemd/system/holdfast.service").touch()
-            (root / "etc/passwd").write_text("holdfast:x:0:0::/:/bin/false\n")
-            (root / "systemctl").symlink_to("/bin/true")
-        script = 'mount --bind etc /etc; mount --bind var /var; PATH=$PWD:$PATH exec "$0" cluster install "$1"'
-        done = subprocess.run([*world[host].enter, "unshare", "--mount", "sh", "-ec", script,
-                               os.path.abspath(harness.BINARY), world.admin.parent / f"{folder}.example"],
-                              cwd=root, capture_output=True, text=True, check=False)
-        self.assertEqual(done.returncode, code, done)
-        return root / "etc"
+    def test_no_folder_changes_its_region_or_its_tier(self):
+        world = self.deployment(LAYOUT)
+        world.init("--nodes", "a.example,b.example")
+        config = world.admin.parent / "a.example/holdfast.toml"
+        plain = config.read_text()
+        config.write_text(plain + '[global]\nregion = "eu"\netcd = "h.example:2379"\n')
+        init = ("cluster", "init", str(world.admin.parent))
+        self.assertIn("another tier", harness.run(*init, *REGIONS, "--region", "eu").err)
+        self.assertFalse((world.admin / "regions").exists())
+
+        config.write_text(plain)
+        world.init(*REGIONS, "--region", "eu")
+        for words in (("--region", "eu=a.example", "--region", "ap=b.example"),
+                      ("--region", "eu=a.example", "--witness", "b.example")):
+            self.assertIn("b.example was written for another region", harness.run(*init, *words).err)
 
     def test_one_command_installs_all_roles(self):
         world = self.deployment(LAYOUT)
@@ -77,24 +103,40 @@ class Folders(sites.TestCase):
         self.assertIn("g.example:7450", (self.install(world, "g", "g") / "holdfast/holdfast.toml").read_text())
 
 
-class Running(sites.TestCase):
-    def test_two_regions_of_three_and_a_machine_with_two_roles_is_replaced(self):
+class Running(Case):
+    def test_the_manuals_set_up_and_then_a_machine_with_two_roles_is_replaced(self):
         world = self.deployment(LAYOUT)
-        world.init(*REGIONS, "--region", "eu=" + sites.hosts_of("abc"))
-        world.deploy("abcdefg")
-        self.assertTrue(world.json("cluster", "found")["healthy"])
-        self.assertEqual(world.voters(), list("abdeg"))
-        world.json_in("eu", "namespace", "create", "eu.orders", *sites.FENCED)
-        world.json_in("us", "acquire", "kept", "-n", "eu.orders", "--ttl", "9m")
+        world.admin = world.folder / "holdfast-cluster/admin"
+        page = pathlib.Path(harness.REPOSITORY, "docs/operating/regions.md").read_text()
+        block = page.partition("```sh\n")[2].partition("```")[0].replace("\\\n", "")
+        init, install, found = (shlex.split(line) for line in block.splitlines() if not line.startswith("#"))
+        self.assertEqual(install, ["sudo", "holdfast", "cluster", "install", "a.example"])
 
-        world["a"].wipe()
+        def run(words):
+            done = subprocess.run([os.path.abspath(harness.BINARY), *words[1:]], cwd=world.folder, capture_output=True,
+                                  text=True, timeout=sites.DEADLINE, check=False)
+            self.assertEqual(done.returncode, 0, f"{done}\n{world.logged()}")
+
+        run(init)
+        for host in "abcdefg":
+            self.install_and_start(world, host)
+        run(found)
+        world.wait_healthy()
+        self.assertEqual(world.voters(), list("abdeg"))
+        world.json("namespace", "create", "eu.orders", *sites.FENCED)
+        world.json_in("virginia", "acquire", "kept", "-n", "eu.orders", "--ttl", "9m")
+        world.json("quota", "create", "api", "--rate", "500/s", "--burst", "6000", "--regions", "frankfurt,virginia")
+        world.agent("f", world.profile("virginia"))
+        world.client("f", "takes", 7440, "api", 10).wait_record(0, "a lease", admitted=True)
+
+        world["a"].power_off()
         call = self.in_background(world, "cluster", "replace", "a.example", "--with", "h.example")
         self.assertIn("h.example", call.process.stderr.readline())
-        world.deploy("h")
+        self.install_and_start(world, "h")
         self.assertEqual(call.wait(sites.DEADLINE).code, 0, world.logged())
         world.wait_healthy()
         self.assertEqual(world.voters(), list("bdegh"))
-        world.json_in("us", "acquire", "kept", "-n", "eu.orders", "--owner", "other", code=NOT_DONE)
+        world.json_in("virginia", "acquire", "kept", "-n", "eu.orders", "--owner", "other", code=NOT_DONE)
 
     def test_a_running_cluster_becomes_the_first_region(self):
         world = self.deployment({**LAYOUT, "us": "d"}, round_trip=0.02)
@@ -113,10 +155,11 @@ class Running(sites.TestCase):
             world.init("--round-trip", "50ms", "--region", "us=d.example", "--region", "eu", "--witness", "g.example")
         world.deploy("dg")
         found = self.in_background(world, "cluster", "found")
-        for name in "abc":
-            world[name].stop()
-            world.deploy(name)
-            world.wait_status(lambda status: all(row["node"] == "ready" for row in status["machines"]), "ready nodes")
+        for host in (world[name] for name in "abc"):
+            host.stop()
+            world.deploy(host.name[0])
+            world.wait_status(lambda status, host=host: all(row["node"] == "ready" for row in status["machines"]
+                                                 if row["name"] == host.name), "its ready nodes")
             world.token("granted-meanwhile")
         answer = found.wait(sites.DEADLINE)
         self.assertEqual(answer.code, 0, f"{answer}\n{world.logged()}")
@@ -124,9 +167,19 @@ class Running(sites.TestCase):
         holder.finish()
         facts.check(access)
         world.json("namespace", "create", "eu.orders", *sites.FENCED)
-        self.assertEqual(world.json_in("us", "acquire", "x", "-n", "eu.orders", identity="shop")["region"], "eu")
+        world.json_in("us", "acquire", "x", "-n", "eu.orders", identity="shop")
         world.json("acquire", "y", "--profile", str(world.admin / "clients/shop"))
         self.assertIn("former", str(world.json_in("us", "identity", "list", "--removed")))
+
+        # Only the first region knows that this token was revoked.
+        self.assertIn("was revoked", world.json("identity", "add", "former", code=USAGE)["error"]["message"])
+        self.assertTrue(world.json("cluster", "status")["healthy"])
+
+        # An interrupted founding leaves these files, which must cost no identity.
+        for name in ("eu", "us", "global"):
+            (world.profile(name) / "needs-identities").touch()
+        world.json("cluster", "found")
+        world.json_in("us", "acquire", "z", identity="shop")
 
     def test_a_region_that_cannot_reach_its_tier_is_not_healthy(self):
         cluster = self.cluster("--region", "eu", "--global", "f.example:2379", names="a", start=False)

@@ -1,5 +1,6 @@
 """The runbooks of docs/operating/regions.md, on aged clusters. etcdctl only ages them and checks the results."""
 
+import contextlib
 import shutil
 import subprocess
 import time
@@ -7,7 +8,7 @@ import time
 from lib import ageing, harness, machines, sites
 
 LAYOUT = {"eu": "a", "us": "b", "witness": "cd", "ap": "e"}
-USAGE, NOT_DONE, NOT_PERMITTED = 64, 75, 77
+USAGE, UNAVAILABLE, NOT_DONE = 64, 69, 75
 
 
 class Case(sites.TestCase):
@@ -20,27 +21,32 @@ class Case(sites.TestCase):
         world.json("identity", "add", "shop")
         for region in ("eu", "us"):
             world.json_in(region, "namespace", "create", f"{region}.orders", *sites.FENCED)
-        world.json("quota", "create", "api", "--rate", "100/s", "--burst", "200", "--regions", "eu,us,ap")
         world.agent("b", world.profile("us", "shop"))
-        self.takes = world.client("b", "takes", 7440, "api", 10)
-        self.takes.wait_record(0, "a lease", admitted=True)
+        self.assert_leases()
+
+    def assert_leases(self):
+        """Uses a new pool, because an old lease would go on without the global cluster."""
+        pool = f"pool-{time.monotonic_ns()}"
+        self.world.json_in("us", "quota", "create", pool, "--rate", "100/s", "--burst", "200", "--regions", "us")
+        with contextlib.closing(self.world.client("b", "takes", 7440, pool, 10)) as takes:
+            takes.wait_record(0, "a lease", admitted=True)
 
     def acquire(self, region, name, namespace, code=0):
         return self.world.json_in(region, "acquire", name, "-n", namespace, "--ttl", "9m", "--timeout", "60s",
                                   "--owner", str(time.monotonic()), identity="shop", code=code)
 
-    def install_when_asked(self, letter, *words):
+    def install_when_asked(self, letter, *words, code=0):
         """Runs a command that waits for a new machine, and returns the status that it prints."""
         call = self.in_background(self.world, *words, "-o", "json")
-        self.assertIn(f"{letter}.example", call.process.stderr.readline())
+        self.assertIn(f"{letter}.example", next(line for line in call.process.stderr if '"folder"' in line))
         self.world.deploy(letter)
         answer = call.wait(sites.DEADLINE)
-        self.assertEqual(answer.code, 0, f"{answer}\n{self.world.logged()}")
+        self.assertEqual(answer.code, code, f"{answer}\n{self.world.logged()}")
         return answer.json
 
     def assert_serves(self):
         self.world.wait_healthy()
-        self.takes.wait_record(time.monotonic(), "a lease", admitted=True)
+        self.assert_leases()
         self.facts["us"].check(self.world.access_to("us"))
 
 
@@ -58,7 +64,7 @@ class LostSite(Case):
 
         # The next steps work only if the regions have followed the change, and remember it after a restart.
         world["a"].wipe()
-        world["b"].power_off()
+        world["b"].stop()
         world["b"].start()
         harness.wait_until(lambda: world.run("acquire", "probe", "-n", "eu.orders", "--profile",
                                              str(world.profile("us"))).code == 0, "a promotion", sites.DEADLINE)
@@ -66,6 +72,23 @@ class LostSite(Case):
         self.assertEqual(world.json("region", "remove", "eu")["outcome"], "DONE")
         self.assertEqual(world.voters(), ["b", "d"])
         self.assertEqual((world.admin / "endpoints").read_text(), "b.example:7420\n")
+        self.assertFalse((world.admin.parent / "a.example").exists())
+
+        # A region that has never run can be removed, and its machine can then have another name.
+        world.json("region", "add", "typo=e.example", "--timeout", "1s", code=UNAVAILABLE)
+        self.assertEqual(world.json("region", "remove", "typo")["outcome"], "DONE")
+
+        # The new region would accept a token that the running machines no longer have.
+        files = [path for host in "bd" for path in world[host].folder.glob("**/prometheus.token")]
+        listed = files[0].read_text()
+        for path in files:
+            path.write_text(listed + "a-token-that-was-added-later\n")
+        (world.admin / "clients/prometheus/token").write_text("a-token-that-the-machines-lack\n")
+        self.assertIn("prometheus.token", self.install_when_asked("e", "region", "add", "ap=e.example",
+                                                                  code=USAGE)["error"]["message"])
+        world["e"].stop()
+        (world.admin.parent / "e.example/credentials/prometheus.token").write_text(files[0].read_text())
+        (world.admin / "clients/prometheus/token").write_text("a-token-that-was-added-later\n")
         self.assertTrue(self.install_when_asked("e", "region", "add", "ap=e.example")["healthy"])
         self.assertEqual(world.voters(), ["b", "d", "e"])
         self.acquire("ap", "kept", "us.orders", code=NOT_DONE)
@@ -83,7 +106,7 @@ class LostTier(Case):
     def on_voter(self, host, *words):
         folder = self.world[host].folder / "global"
         done = subprocess.run([*self.world[host].enter, harness.BINARY, *words, str(folder / "data"), "--config",
-                               str(folder / "holdfast.toml"), "--token-floor", "1000000", "--block", "21s"],
+                               str(folder / "holdfast.toml"), "--token-floor", "1000000"],
                               capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 0, done)
 
@@ -100,7 +123,7 @@ class LostTier(Case):
         world.json("identity", "add", "later")
 
         for host in "abc":
-            world[host].power_off()
+            world[host].stop()
             shutil.rmtree(world[host].folder / "global/data")
         self.on_voter("b", "restore", backup)
         for host in "abc":
@@ -123,7 +146,7 @@ class LostTier(Case):
         self.assertEqual(self.tier_domains("b"), [])
         world.json_in("us", "region", "recover", "--without", "eu")
         self.assertGreater(int(self.acquire("us", "kept", "us.orders")["fencing_token"]), token)
-        self.takes.wait_record(time.monotonic(), "a lease", admitted=True)
+        self.assert_leases()
 
 
 class Certificates(Case):

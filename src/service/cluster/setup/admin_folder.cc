@@ -267,6 +267,21 @@ Result<Notes> AdminFolder::UpdateMachines(const Machines& machines) const {
   return notes;
 }
 
+Status AdminFolder::CheckFolderIsFor(const Machine& machine, const std::string& region) const {
+  const Path config = CopyFor(machine) / kConfigName;
+  if (!Exists(config)) {
+    return {};
+  }
+  HF_ASSIGN_OR_RETURN(const TextMap values, ParseSettings(ReadOrEmpty(config)));
+  const bool is_its_own = !values.contains("global.etcd") ||
+                          (values.contains("global.follow_voters") &&
+                           FindText(values, "global.region") == settings::QuoteToml(region));
+  return !region.empty() && is_its_own
+             ? Status()
+             : AlreadyExistsError(CopyFor(machine).string() +
+                                  " was written for another region or another tier; move it away");
+}
+
 // The manifest moves last, so that an interrupted run can be repeated.
 Status AdminFolder::TakeOverRoot() const {
   HF_RETURN_IF_ERROR(StoreFile(root_ / "region", region_ + "\n"));
@@ -294,9 +309,22 @@ Status AdminFolder::Retire() const {
   }
   HF_RETURN_IF_ERROR(RemoveAll(tier_key_path()));
   const Path removed = root_ / "removed" / region_;
-  HF_RETURN_IF_ERROR(RemoveAll(removed));
-  HF_RETURN_IF_ERROR(storage::PosixFileSystem().CreateDirectory(removed.parent_path()));
-  return Move(path_, removed);
+  HF_RETURN_IF_ERROR(storage::PosixFileSystem().CreateDirectory(removed));
+  const auto set_aside = [&removed](const Path& folder, const std::string& name) -> Status {
+    if (!Exists(folder)) {
+      return {};
+    }
+    HF_RETURN_IF_ERROR(RemoveAll(removed / name));
+    return Move(folder, removed / name);
+  };
+  HF_ASSIGN_OR_RETURN(const Manifest manifest, ReadManifest());
+  for (const Machine& machine : manifest.machines) {
+    // A machine may run from its folder, as in a trial.
+    if (!Exists(CopyFor(machine) / "data")) {
+      HF_RETURN_IF_ERROR(set_aside(CopyFor(machine), machine.name));
+    }
+  }
+  return set_aside(path_, kAdminName);
 }
 
 Result<FolderPlan> AdminFolder::PlanMachine(const Manifest& before, const Manifest& manifest,

@@ -77,9 +77,12 @@ class AdminFolder {
   // Returns the settings in those folders of these machines that exist.
   Result<std::vector<PeerSettings>> ReadSettings(const Machines& machines) const;
 
+  // Fails if the machine's folder was written for another region than this, or has a region's keys
+  // although `region` is empty, which stands for a witness.
+  Status CheckFolderIsFor(const Machine& machine, const std::string& region) const;
   // Makes the cluster of the root this region. Its folders are written by Initialize afterwards.
   Status TakeOverRoot() const;
-  // Deletes this region's profiles, and moves its folder to admin/removed.
+  // Deletes this region's profiles, and moves its folder and its machines' to admin/removed.
   Status Retire() const;
 
   // This file exists once the folder has seen its cluster run.

@@ -137,6 +137,31 @@ Result<FolderPlan> InheritSettings(const Manifest& manifest, const Machine& mach
   return plan;
 }
 
+Status CheckNoMoreRights(const PeerSettings& fresh, const PeerSettings& peer) {
+  HF_ASSIGN_OR_RETURN(const TextMap own, ParseSettings(fresh.settings.config));
+  HF_ASSIGN_OR_RETURN(const TextMap other, ParseSettings(peer.settings.config));
+  std::vector<std::string> differences = DifferingKeys(own, other);
+  std::erase_if(differences, [&](const std::string& key) {
+    return !key.starts_with("identity.") || key.ends_with(".token_file") ||
+           !own.contains(key.substr(0, key.rfind('.')) + ".name");
+  });
+  TokenHashes known;
+  for (const auto& [path, list] : peer.settings.token_files) {
+    known.merge(HashesOf(list));
+  }
+  for (const auto& [path, list] : fresh.settings.token_files) {
+    if (!AddTokens("", list, known).empty()) {
+      differences.push_back(Path(path).filename());
+    }
+  }
+  return differences.empty()
+             ? Status()
+             : AlreadyExistsError(fmt::format(
+                   "{} differs from the running {} in {}; make its folder agree, install it again, "
+                   "and repeat the command",
+                   fresh.machine.name, peer.machine.name, fmt::join(differences, ", ")));
+}
+
 Result<FolderPlan> KeepFolderEdits(FolderPlan plan, const std::string& generated,
                                    const TextMap& existing) {
   const std::string edited = FindText(existing, kConfigName).value_or(generated);

@@ -23,6 +23,10 @@ Result<FolderPlan> InheritSettings(const Manifest& manifest, const Machine& mach
                                    const std::vector<PeerSettings>& peers,
                                    const std::string& existing = {});
 
+// Fails if the files of `fresh` give an identity other rights than those of `peer` do, or have a
+// token that `peer` lacks.
+Status CheckNoMoreRights(const PeerSettings& fresh, const PeerSettings& peer);
+
 // Adds the operator's edits of a folder that exists to such a plan. `generated` is its
 // configuration without edits. Edits that would give other rights than the peers do are refused.
 Result<FolderPlan> KeepFolderEdits(FolderPlan plan, const std::string& generated,
