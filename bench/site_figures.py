@@ -50,8 +50,9 @@ class Run:
         self.runs += 1
         namespace = f"d{self.runs}.bench"
         self.world.json_in(owner, "namespace", "create", namespace, *sites.FENCED)
-        clients = {region: self.world.client(LAYOUT[region], "locks", self.world.profile(region, "shop"), namespace, rate)
-                   for region in regions}
+        # A client notices a promotion only after its forwarded request has timed out.
+        clients = {region: self.world.client(LAYOUT[region], "locks", self.world.profile(region, "shop"), namespace,
+                                             rate, self.world.round_trip + 0.1) for region in regions}
         for client in clients.values():
             client.wait_record(0, "a grant")
         return clients

@@ -1,6 +1,6 @@
 """Clients that run in the network namespace of a site's machine. Each prints a line of JSON for every result.
 
-usage: site_clients.py takes PORT POOL RATE | locks PROFILE NAMESPACE RATE | flood PROFILE POOL CONNECTIONS
+usage: site_clients.py takes PORT POOL RATE | locks PROFILE NAMESPACE RATE [TIMEOUT] | flood PROFILE POOL CONNECTIONS
 
 The times are those of the monotonic clock, which all network namespaces share.
 """
@@ -61,11 +61,11 @@ def takes(port: str, pool: str, rate: str) -> None:
         report(sent=sent, received=time.monotonic(), admitted=response.status == 200)
 
 
-def locks(profile: str, namespace: str, rate: str) -> None:
+def locks(profile: str, namespace: str, rate: str, timeout: str = "1") -> None:
     api = Api(profile)
     for sent in paced(float(rate)):
-        response = api.post("locks/acquire", 1, namespace=namespace, resource=os.urandom(8).hex(), ttl="1s",
-                            request_id=os.urandom(8).hex())
+        response = api.post("locks/acquire", float(timeout), namespace=namespace, resource=os.urandom(8).hex(),
+                            ttl="1s", request_id=os.urandom(8).hex())
         if "granted" in response:
             report(sent=sent, received=time.monotonic(), token=int(response["granted"]["fencing_token"]))
 

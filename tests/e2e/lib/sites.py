@@ -50,7 +50,7 @@ class Deployment(machines.Cluster):
         self.folder, self.words, self.layout = pathlib.Path(folder), (), layout
         self.admin = self.folder / "workstation/admin"
         self.hosts = {}
-        self.wan = Wan("lan", round_trip)
+        self.wan, self.round_trip = Wan("lan", round_trip), round_trip
         self._stack = contextlib.ExitStack()
 
     def __getitem__(self, name: str) -> machines.Host:

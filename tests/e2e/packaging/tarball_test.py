@@ -66,8 +66,8 @@ class MinimalSystem(harness.TestCase):
         self.assertEqual(container.finish(), 0, container.logged())
         release.check_bundled_etcd(self, home, container.logged(), only(RELEASE, f"*-{os.uname().machine}.cdx.json"))
 
-    def test_a_secure_cluster_on_three_hosts_takes_three_commands(self):
-        """The administrator works on the first host. The time includes installing the tarball on each host."""
+    def three_hosts(self):
+        """Returns their names, their home folders, and a function that prepares a command on one of them."""
         names = {"a.test": "10.77.0.2", "b.test": "10.77.0.3", "c.test": "10.77.0.4"}
         network = containers.Network(self, names)
         hosts = {name: network.add_host(address) for name, address in names.items()}
@@ -79,6 +79,32 @@ class MinimalSystem(harness.TestCase):
                 env=["PATH=/home/user/.local/bin:/bin", "HOME=/home/user"],
                 mounts={"/release": (RELEASE, "ro"), "/home/user": homes[name]})
 
+        return names, homes, on
+
+    def test_three_regions_take_three_commands(self):
+        names, homes, on = self.three_hosts()
+        for installer in [on(name, "sh /release/install.sh").start() for name in names]:
+            self.assertEqual(installer.process.wait(harness.DEADLINE), 0, installer.logged())
+        init = on("a.test", "holdfast cluster init --round-trip 150ms --region eu=a.test --region us=b.test "
+                            "--region ap=c.test")
+        self.assertEqual(init.finish(), 0, init.logged())
+        for name in names:
+            output_of("cp", "-a", homes["a.test"][0] / "holdfast-cluster" / name, homes[name][0])
+        servers = [on(name, f"holdfast server --config {name}/holdfast.toml").start() for name in names]
+        admin = "/home/user/holdfast-cluster/admin"
+        found = on("a.test", f"holdfast cluster found --profile {admin}").start()
+        self.assertEqual(found.process.wait(4 * harness.DEADLINE), 0, found.logged())
+
+        for command in ("namespace create eu.orders", "quota create api --rate 500/s --burst 6000 --regions eu,us,ap"):
+            servers[0].output("holdfast", *command.split(), "--profile", admin)
+        servers[0].output("holdfast", "lock", "db", "-n", "eu.orders", "--profile", admin + "/regions/us", "--", "true")
+        on("a.test", f"holdfast agent --profile {admin}/regions/ap --grpc 127.0.0.1:7441").start("agent is ready")
+        take = "holdfast quota take api --agent --endpoints 127.0.0.1:7441".split()
+        harness.wait_until(lambda: servers[0].execute(*take).code == 0, "a request is admitted")
+
+    def test_a_secure_cluster_on_three_hosts_takes_three_commands(self):
+        """The administrator works on the first host. The time includes installing the tarball on each host."""
+        names, homes, on = self.three_hosts()
         began = time.monotonic()
         for installer in [on(name, "sh /release/install.sh").start() for name in names]:
             self.assertEqual(installer.process.wait(harness.DEADLINE), 0, installer.logged())

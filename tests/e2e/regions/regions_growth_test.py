@@ -86,9 +86,9 @@ class Folders(Case):
 
         config.write_text(plain)
         world.init(*REGIONS, "--region", "eu")
-        for words in (("--region", "eu=a.example", "--region", "ap=b.example"),
-                      ("--region", "eu=a.example", "--witness", "b.example")):
-            self.assertIn("b.example was written for another region", harness.run(*init, *words).err)
+        init += ("--region", "eu=a.example")
+        self.assertIn("b.example was written for another region", harness.run(*init, "--region", "ap=b.example").err)
+        self.assertEqual(harness.run(*init, "--witness", "b.example").code, USAGE)
 
     def test_one_command_installs_all_roles(self):
         world = self.deployment(LAYOUT)

@@ -90,9 +90,14 @@ std::string FindRegionOf(const Path& path) {
              : "";
 }
 
+// The result is relative if the path is, because messages show it.
 Path FindRootOf(const Path& path) {
+  if (FindRegionOf(path).empty()) {
+    return path;
+  }
   std::error_code ignored;
-  return FindRegionOf(path).empty() ? path : std::filesystem::proximate(path / "../..", ignored);
+  const Path root = std::filesystem::weakly_canonical(path, ignored).parent_path().parent_path();
+  return path.is_absolute() ? root : std::filesystem::proximate(root, ignored);
 }
 
 }  // namespace

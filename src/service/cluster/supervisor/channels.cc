@@ -60,6 +60,8 @@ Status Channels::Call(const std::string& address, const char* method,
                       const google::protobuf::MessageLite& request,
                       google::protobuf::MessageLite& response, Duration timeout) {
   using google::protobuf::MessageLite;
+  // A linearizable read at a member that does not lead takes up to four round trips.
+  timeout += wide_area_ ? Seconds(1) : Duration::zero();
   const std::shared_ptr<grpc::Channel> channel = ChannelTo(address);
   grpc::CompletionQueue queue;
   grpc::ClientContext context;

@@ -38,7 +38,7 @@ class Channels {
 
   const std::shared_ptr<grpc::ChannelCredentials> credentials_;
   const std::stop_token stop_;
-  const bool wide_area_;  // A connection may take longer then.
+  const bool wide_area_;  // Connections and calls may take longer then.
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
 };
