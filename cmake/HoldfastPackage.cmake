@@ -49,7 +49,8 @@ _holdfast_install_program(holdfast-bench server)
 _holdfast_install_completions(holdfast server)
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/guards" DESTINATION ${shared_files}
         USE_SOURCE_PERMISSIONS COMPONENT server PATTERN __pycache__ EXCLUDE)
-install(PROGRAMS "${deploy}/secure_cluster.py" DESTINATION ${shared_files} COMPONENT server)
+install(PROGRAMS "${deploy}/secure_cluster.py" "${deploy}/secure_tier.py"
+        DESTINATION ${shared_files} COMPONENT server)
 install(FILES "${deploy}/prometheus/alerts.yml" DESTINATION ${shared_files}/prometheus COMPONENT server)
 install(FILES "${deploy}/grafana/holdfast.json" DESTINATION ${shared_files}/grafana COMPONENT server)
 

@@ -1,17 +1,14 @@
 #!/usr/bin/python3
 """Creates the certificates, tokens and configuration files of a secure Holdfast cluster, and its users in etcd.
 
-It does the same for an etcd that is the global tier of several regions. docs/operating/external-etcd.md explains how to
-install the files. The script runs openssl, and the etcdctl that comes with your etcd. It passes no secret on a command
-line, and only the owner can read the files that it creates.
+docs/operating/external-etcd.md explains how to install the files. The script runs openssl, and the etcdctl that comes
+with your etcd. It passes no secret on a command line, and only the owner can read the files that it creates.
 """
 
 import argparse
-import collections
 import dataclasses
 import ipaddress
 import json
-import math
 import os
 import re
 import secrets
@@ -36,10 +33,6 @@ ETCD_PREFIX = "/holdfast"
 ETCD_ROLE = "holdfast"
 ETCD_QUOTA_GIB = 8
 TIER_PREFIX = "/holdfast-global"
-REGIONS_MAX = 16
-HEARTBEAT_MS_MIN = 50
-ROUND_TRIP_MS_MAX = 5000  # etcd refuses an election timeout above 50 s.
-VALIDITY_SECONDS_DEFAULT = 6
 MANIFEST = "cluster.json"
 HEADER = "# Written by secure_cluster.py, which replaces this file when it runs again.\n"
 SERVER, CLIENT, SERVER_AND_CLIENT = "serverAuth", "clientAuth", "serverAuth,clientAuth"
@@ -88,44 +81,8 @@ class Cluster:
     identities: list[Identity]
 
 
-@dataclasses.dataclass(frozen=True)
-class Voter:
-    site: str
-    machine: Machine
-
-
-@dataclasses.dataclass(frozen=True)
-class Tier:
-    """The etcd cluster that several regions share."""
-
-    voters: list[Voter]
-    regions: list[str]
-    round_trip_ms: int
-
-    @property
-    def members(self) -> list[Machine]:
-        return [voter.machine for voter in self.voters]
-
-    @property
-    def heartbeat_ms(self) -> int:
-        return max(self.round_trip_ms, HEARTBEAT_MS_MIN)
-
-    @property
-    def election_ms(self) -> int:
-        return 10 * self.heartbeat_ms
-
-    @property
-    def validity_seconds_min(self) -> int:
-        """With less than four election timeouts, an election can outlast the validity."""
-        return math.ceil(4 * self.election_ms / 1000)
-
-
 def client_urls(members: Iterable[Machine]) -> str:
     return ",".join(f"https://{member.endpoint(2379)}" for member in members)
-
-
-def etcd_user_of(region: str) -> str:
-    return f"holdfast-{region}"
 
 
 def parse_machine(text: str) -> Machine:
@@ -186,32 +143,6 @@ def parse_days(text: str) -> int:
     return int(text)
 
 
-def parse_region(text: str) -> str:
-    if not re.fullmatch(LABEL, text) or len(text) > NAME_LENGTH_MAX:
-        raise argparse.ArgumentTypeError(f"'{text}' is not a name of 1 to {NAME_LENGTH_MAX} characters [a-z0-9-] that "
-                                         "begins and ends with a letter or digit")
-    return text
-
-
-def parse_voter(text: str) -> Voter:
-    site, slash, machine = text.partition("/")
-    if not slash or "=" in site:
-        raise argparse.ArgumentTypeError(f"'{text}' has no site; write SITE/NAME=IP, such as paris/par1=10.0.0.11")
-    return Voter(parse_region(site), parse_machine(machine))
-
-
-def parse_round_trip(text: str) -> int:
-    if not re.fullmatch(r"[0-9]{1,4}ms", text) or not 1 <= int(text[:-2]) <= ROUND_TRIP_MS_MAX:
-        raise argparse.ArgumentTypeError(f"'{text}' is not a time from 1ms to {ROUND_TRIP_MS_MAX}ms")
-    return int(text[:-2])
-
-
-def parse_validity(text: str) -> int:
-    if not re.fullmatch(r"[0-9]{1,3}s", text) or not 2 <= int(text[:-1]) <= 600:
-        raise argparse.ArgumentTypeError(f"'{text}' is not a time from 2s to 600s")
-    return int(text[:-1])
-
-
 def require_unique(what: str, values: Iterable[object]) -> None:
     seen = set()
     for value in values:
@@ -251,21 +182,6 @@ def cluster_of(options: argparse.Namespace) -> Cluster:
     if any(identity.name == "anonymous" for identity in identities):
         raise Failure(EXIT_USAGE, "the identity name anonymous is reserved")
     return cluster
-
-
-def tier_of(options: argparse.Namespace) -> Tier:
-    """Checks the options against each other."""
-    tier = Tier(options.voter, options.region, options.round_trip)
-    check_machines("--voter", tier.members, options.local)
-    (site, count), = collections.Counter(voter.site for voter in tier.voters).most_common(1)
-    if 2 * count >= len(tier.voters):
-        raise Failure(EXIT_USAGE, f"--voter: the site {site} has {count} of {len(tier.voters)} voters, so its loss "
-                                  "would stop all domains; use three sites with 2 + 2 + 1 or 1 + 1 + 1 voters")
-    require_odd("--voter", tier.members)
-    require_unique("--region: the name", tier.regions)
-    if len(tier.regions) > REGIONS_MAX:
-        raise Failure(EXIT_USAGE, f"--region: a tier can have at most {REGIONS_MAX} regions")
-    return tier
 
 
 def require_program(program: str, advice: str) -> None:
@@ -539,63 +455,12 @@ token_file = {path(f"/etc/holdfast/{identity.name}.token")}
         return text
 
 
-class TierGenerator(Generator):
-    """Fills the output directory of a global tier."""
-
-    def __init__(self, options: argparse.Namespace, tier: Tier, validity_seconds: int) -> None:
-        super().__init__(options)
-        self.tier, self.validity_seconds = tier, validity_seconds
-
-    def run(self) -> None:
-        manifest = {"etcd": client_urls(self.tier.members), "users": list(map(etcd_user_of, self.tier.regions)),
-                    "tier": {"validity_seconds": self.validity_seconds}}
-        write(self.root / MANIFEST, json.dumps(manifest, indent=2) + "\n", replace=True)
-        for name in ETCD_AUTHORITIES:
-            self.ensure_authority(name)
-        self.write_etcd(self.tier.members, {
-            "HEARTBEAT_INTERVAL": self.tier.heartbeat_ms,
-            "ELECTION_TIMEOUT": self.tier.election_ms,
-            "PRE_VOTE": "true",  # A voter that reconnects must not depose the leader. etcd 3.4 has this off.
-            "AUTO_COMPACTION_RETENTION": "1h",
-        })
-        for region in self.tier.regions:
-            folder = self.root / "regions" / region
-            self.ensure_certificate(folder / "credentials", "global", "etcd", etcd_user_of(region), CLIENT)
-            write(folder / "global.toml", self.global_table(region), replace=True)
-
-    def global_table(self, region: str) -> str:
-        """The table begins with an empty line, so that it can be appended to a file that lacks a final newline."""
-        nearest_first = sorted(self.tier.voters, key=lambda voter: voter.site != region)
-        return f"""
-[global]
-region = "{region}"
-etcd = "{",".join(voter.machine.endpoint(2379) for voter in nearest_first)}"
-prefix = "{TIER_PREFIX}"
-validity = "{self.validity_seconds}s"
-# A node that does not run its own etcd needs absolute paths here.
-ca = "credentials/etcd-ca.pem"
-cert = "credentials/global.pem"
-key = "credentials/global.key"
-"""
-
-
 def recorded_validity(root: Path) -> int | None:
-    """Returns the validity in seconds if `create-tier` has written the directory, and otherwise None."""
+    """Returns the validity in seconds if secure_tier.py has written the directory, and otherwise None."""
     try:
         return int(json.loads((root / MANIFEST).read_text("utf-8"))["tier"]["validity_seconds"])
     except (FileNotFoundError, NotADirectoryError, ValueError, KeyError, TypeError):
         return None
-
-
-def choose_validity(options: argparse.Namespace, tier: Tier) -> int:
-    """A running tier keeps its first validity, so a later run changes it only with --validity."""
-    needed = tier.validity_seconds_min
-    validity: int = options.validity or recorded_validity(options.directory) or max(needed, VALIDITY_SECONDS_DEFAULT)
-    if validity < needed:
-        raise Failure(EXIT_USAGE, f"a round trip of {tier.round_trip_ms}ms needs a validity of at least {needed}s, "
-                                  f"not {validity}s; pass --validity {needed}s. A tier that regions have joined keeps "
-                                  "its validity until you rebuild it")
-    return validity
 
 
 def prepare_directory(root: Path) -> None:
@@ -632,22 +497,6 @@ def create(options: argparse.Namespace) -> None:
         *((f"clients/{each.name}", f"for a client with the role {each.role}") for each in cluster.identities)])
 
 
-def create_tier(options: argparse.Namespace) -> None:
-    tier = tier_of(options)
-    validity = choose_validity(options, tier)
-    require_program("openssl", "install the package openssl")
-    prepare_directory(options.directory)
-    if (options.directory / "nodes").exists():
-        raise Failure(EXIT_USAGE, f"{options.directory} has the files of a cluster; name another directory")
-    generator = TierGenerator(options, tier, validity)
-    generator.run()
-    print_summary(generator, tier.members, [(f"regions/{name}", f"for every node of {name}") for name in tier.regions])
-    for region in tier.regions:
-        print(f"\nOn every node of {region}, copy {options.directory / 'regions' / region / 'credentials'} into the "
-              "folder of holdfast.toml,\nand append global.toml to that file:")
-        print(generator.global_table(region), end="")
-
-
 def create_etcd_users(options: argparse.Namespace) -> None:
     root = options.directory
     if not (root / MANIFEST).is_file():
@@ -655,10 +504,10 @@ def create_etcd_users(options: argparse.Namespace) -> None:
     try:
         manifest = json.loads((root / MANIFEST).read_text("utf-8"))
         endpoints, users = str(manifest["etcd"]), [str(user) for user in manifest["users"]]
-        prefix, creator = (TIER_PREFIX, "create-tier") if "tier" in manifest else (ETCD_PREFIX, "create")
+        prefix, creator = (TIER_PREFIX, "secure_tier.py") if "tier" in manifest else (ETCD_PREFIX, "create")
     except (ValueError, KeyError, TypeError) as error:
-        raise Failure(EXIT_BAD_FILE, f"{root / MANIFEST} is damaged ({error}); run `create` or `create-tier` "
-                                     "again") from None
+        raise Failure(EXIT_BAD_FILE, f"{root / MANIFEST} is damaged ({error}); repeat the command that has "
+                                     "written it") from None
     require_program("etcdctl", "it is in etcd's release archive, and in the package etcd-client")
     # etcdctl rejects a flag whose variable is set too, and the caller's variables may be for another cluster.
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
@@ -723,36 +572,17 @@ def build_parser() -> Parser:
                          help="an identity with the role reader (default: prometheus)")
     add_common_options(command)
 
-    summary = "Write the files of a global tier's voters, and the [global] table of each region"
-    command = commands.add_parser("create-tier", help=summary, description=f"{summary}. To add a region, run the "
-                                  "command again with all regions, and then `etcd-users`. It keeps all keys and "
-                                  "certificates, and the validity.")
-    command.set_defaults(run=create_tier)
-    command.add_argument("--voter", type=parse_voter, action="append", required=True, metavar=f"SITE/{machine}",
-                         help="an etcd member, which listens on IP, and the site with which it fails. No site may have "
-                              "half of the voters. A region lists the voters of the site with its name first")
-    command.add_argument("--region", type=parse_region, action="append", required=True, metavar="NAME",
-                         help="a region, which gets its own certificate and etcd user")
-    command.add_argument("--round-trip", type=parse_round_trip, required=True, metavar="TIME",
-                         help="the longest round trip between two voters, such as 150ms. It becomes etcd's heartbeat "
-                              f"interval (at least {HEARTBEAT_MS_MIN}ms), and the election timeout is ten times that")
-    command.add_argument("--validity", type=parse_validity, metavar="TIME",
-                         help="global.validity, such as 10s, which must be at least four election timeouts (default: "
-                              f"that minimum, or {VALIDITY_SECONDS_DEFAULT}s if that is longer)")
-    add_common_options(command)
-
     summary = "Create the users and the role in the running etcd, and enable authentication"
     command = commands.add_parser("etcd-users", help=summary, description=f"{summary}. The command prints each "
                                   "etcdctl command that it runs, and is safe to repeat.")
     command.set_defaults(run=create_etcd_users)
     command.add_argument("directory", type=Path, metavar="DIRECTORY",
-                         help="the directory that `create` or `create-tier` has written")
+                         help="the directory that `create` or secure_tier.py has written")
     return parser
 
 
-def main() -> int:
+def main(parser: Parser) -> int:
     os.umask(0o077)
-    parser = build_parser()
     try:
         options = parser.parse_args()
         options.run(options)
@@ -763,4 +593,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(build_parser()))

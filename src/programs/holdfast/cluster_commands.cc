@@ -213,6 +213,20 @@ class CommandBuilder {
   Verb verb;
 };
 
+void AddRegionAddCommand(CommandLine& line) {
+  CommandBuilder region(line, "region add",
+                        "Add a region to those of `holdfast cluster init`. It writes the folders "
+                        "for you to copy and start, founds the cluster, gives it a voter and all "
+                        "identities, and waits until it has joined.");
+  region.verb.Text("REGION", region.options->name, "The region, as NAME=HOST,...")
+      .Required()
+      .Flag("--no-resolve", region.options->no_resolve,
+            "Accept host names that do not resolve here");
+  region.AddTimeout();
+  region.Finish("holdfast region add tokyo=t1.example,t2.example,t3.example", {kOutcomeUnknown},
+                AddRegion);
+}
+
 }  // namespace
 
 void AddClusterMaintenanceCommands(CommandLine& line) {
@@ -269,17 +283,7 @@ void AddClusterMaintenanceCommands(CommandLine& line) {
                 Resize<RemoveMachines>,
                 /*is_for_all_regions=*/false);
 
-  CommandBuilder region(line, "region add",
-                        "Add a region to those of `holdfast cluster init`. It writes the folders "
-                        "for you to copy and start, founds the cluster, gives it a voter and all "
-                        "identities, and waits until it has joined.");
-  region.verb.Text("REGION", region.options->name, "The region, as NAME=HOST,...")
-      .Required()
-      .Flag("--no-resolve", region.options->no_resolve,
-            "Accept host names that do not resolve here");
-  region.AddTimeout();
-  region.Finish("holdfast region add tokyo=t1.example,t2.example,t3.example", {kOutcomeUnknown},
-                AddRegion);
+  AddRegionAddCommand(line);
 
   CommandBuilder renew(line, "cluster renew",
                        "Issue new certificates for the keys of all machines, and install them "

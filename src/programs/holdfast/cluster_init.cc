@@ -13,6 +13,8 @@
 #include "common/base/status_macros.h"
 #include "programs/holdfast/cluster_access.h"
 #include "programs/holdfast/cluster_folders.h"
+#include "service/core/checks.h"
+#include "service/core/domains/topology.h"
 
 namespace holdfast::cli {
 namespace {
@@ -94,6 +96,7 @@ Status CheckFoldersAreNew(const AdminFolder& root, const Machines& machines) {
 
 Status CheckSites(const AdminFolder& root, const Sites& sites) {
   HF_RETURN_IF_ERROR(sites.Check());
+  HF_RETURN_IF_ERROR(core::CheckRange(sites.regions.size(), 1, core::kRegionsMax, "--region"));
   for (const Manifest& region : sites.regions) {
     for (const Machine& machine : region.machines) {
       HF_RETURN_IF_ERROR(root.CheckFolderIsFor(machine, region.region));

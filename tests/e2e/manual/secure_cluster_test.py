@@ -21,7 +21,8 @@ class SecureCluster(harness.TestCase):
         self.root = pathlib.Path(self.path("cluster"))
 
     def script(self, command, *words, env=None):
-        return subprocess.run([sys.executable, SCRIPT, command, self.root, *words], capture_output=True, text=True,
+        program = [SCRIPT.with_name("secure_tier.py")] if command == "create-tier" else [SCRIPT, command]
+        return subprocess.run([sys.executable, *program, self.root, *words], capture_output=True, text=True,
                               env=env, timeout=4 * harness.DEADLINE, check=False)
 
     def create(self, *words, command="create"):

@@ -271,7 +271,7 @@ class Contents(harness.TestCase):
     def test_it_has_the_guards_and_the_files_for_operators(self):
         guards = output_of("git", "ls-files", "guards", cwd=CHECKOUT).split()
         for name in (*guards, "prometheus/alerts.yml", "prometheus/orders.yml", "grafana/holdfast.json",
-                     "grafana/orders.json", "systemd/holdfast.toml", "secure_cluster.py",
+                     "grafana/orders.json", "systemd/holdfast.toml", "secure_cluster.py", "secure_tier.py",
                      "../doc/holdfast/docs/README.md"):
             self.assertTrue((INSTALLED / "share/holdfast" / name).is_file(), name)
         units = list((INSTALLED / "share/holdfast/systemd").glob("*.service"))

@@ -19,14 +19,15 @@ MACHINES = {"frankfurt": "127.0.1.21", "virginia": "127.0.2.21"}
 
 
 class ExternalTier(harness.TestCase):
-    def script(self, *words):
-        done = subprocess.run([sys.executable, SCRIPT, *words], cwd=self.folder, capture_output=True, text=True,
+    def script(self, name, *words):
+        program = pathlib.Path(SCRIPT).with_name(name)
+        done = subprocess.run([sys.executable, program, *words], cwd=self.folder, capture_output=True, text=True,
                               timeout=4 * harness.DEADLINE, check=False)
         self.assertEqual(0, done.returncode, done.stderr)
 
     def create_tier(self):
         section = PAGE.read_text().partition("## An external global tier\n")[2]
-        command = re.search(r"```sh\nsecure_cluster.py (.*?)```", section, re.DOTALL)[1]
+        command = re.search(r"```sh\n(.*?)```", section, re.DOTALL)[1]
         self.script(*shlex.split(command.replace("\\\n", "").replace("=10.", "=127.")), "--local")
         self.tier = pathlib.Path(self.path("tier"))
         client, peer = harness.free_port(), harness.free_port()
@@ -46,7 +47,7 @@ class ExternalTier(harness.TestCase):
             shutil.rmtree(folder / "data", ignore_errors=True)
             settings = dict(each.split("=", 1) for each in shlex.split((folder / "etcd.env").read_text(), True))
             voters.append(self.launch(folder.name, ["etcd"], None, {"PATH": os.environ["PATH"], **settings}))
-        self.script("etcd-users", "tier")
+        self.script("secure_cluster.py", "etcd-users", "tier")
         return voters
 
     def start_region(self, name):

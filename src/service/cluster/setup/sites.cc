@@ -10,7 +10,6 @@
 #include "common/base/errors.h"
 #include "common/base/names.h"
 #include "common/base/status_macros.h"
-#include "service/core/domains/topology.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -139,10 +138,6 @@ Status Sites::Check() const {
   if (global.round_trip < Millis(1) || global.round_trip > kRoundTripMax) {
     return InvalidArgument("--round-trip", fmt::format("1ms to {}ms", ToMillis(kRoundTripMax)),
                            "regions need the longest round trip between any two of their sites");
-  }
-  if (regions.size() > core::kRegionsMax) {
-    return InvalidArgument("--region", fmt::format("at most {}", core::kRegionsMax),
-                           "there are too many regions");
   }
   std::set<std::string> used;
   for (const Manifest& region : regions) {
