@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures three regions from `holdfast cluster init`, with TLS, in network namespaces that are 150 ms apart.
 
-usage: bench/site_figures.py HOLDFAST [--witness] [--shift] [--round-trip MS] [--seconds N] [--cuts both,inbound,outbound]
+usage: bench/site_figures.py HOLDFAST [--witness] [--shift] [--round-trip MS] [--seconds N] [--cuts DIRECTION,...]
 
 Each region has one machine, a fenced domain, and an agent with 150 requests/s for a global pool of 500/s with a burst
 of 6,000. With --witness, the third site is a witness, and each agent has 225 requests/s. The script measures acquires
@@ -83,7 +83,8 @@ class Run:
         self.world.wait_healthy()
         grants = [grant for client in clients.values() for grant in client.records()]
         served = sorted(grant["received"] for region in others for grant in clients[region].records(began, ended))
-        takes = [{**take, "region": region} for region, client in senders for take in client.records()]
+        takes: list[dict[str, Any]] = [{**take, "region": region}
+                                       for region, client in senders for take in client.records()]
         for client in [*clients.values(), *(client for _, client in senders)]:
             client.close()
 

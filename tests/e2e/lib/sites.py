@@ -125,7 +125,8 @@ class Deployment(machines.Cluster):
         access = self.access_to("global")
 
         def leads() -> bool:
-            rows = {row["name"]: row for row in self.json_in("global", "cluster", "status", "--wait", "90s")["machines"]}
+            status = self.json_in("global", "cluster", "status", "--wait", "90s")
+            rows = {row["name"]: row for row in status["machines"]}
             member = next((other for other, row in rows.items() if row["member"] == "leader"), name)
             if member != name:
                 subprocess.run(["etcdctl", *access.etcdctl_flags[1:], f"--endpoints=https://{member}:7462",
@@ -144,7 +145,7 @@ class Deployment(machines.Cluster):
 
 
 def exceeds_bound(admitted: Sequence[Record], rate: float, burst: float) -> float:
-    """Returns by how many requests the busiest interval exceeds rate × t + burst, which is at most 0 if the bound holds.
+    """Returns by how many requests the busiest interval exceeds rate × t + burst, which should be at most 0.
 
     The interval of a group of requests runs from the first send to the last response."""
     worst, lowest, latest = -burst, float("inf"), 0.0

@@ -1,5 +1,6 @@
 """Regions of three machines with a witness, a running cluster that becomes a region, and the folders of both."""
 
+import functools
 import os
 import pathlib
 import shlex
@@ -11,6 +12,10 @@ from lib import ageing, harness, machines, sites
 LAYOUT = {"eu": "abch", "us": "def", "witness": "g"}
 REGIONS = ("--round-trip", "150ms", "--region", "us=" + sites.hosts_of("def"), "--witness", "g.example")
 FAILED, USAGE, NOT_DONE = 1, 64, 75
+
+
+def are_nodes_ready(name, status):
+    return all(row["node"] == "ready" for row in status["machines"] if row["name"] == name)
 
 
 class Case(sites.TestCase):
@@ -26,7 +31,8 @@ class Case(sites.TestCase):
             (root / "etc/passwd").write_text("holdfast:x:0:0::/:/bin/false\n")
             (root / "systemctl").symlink_to("/bin/true")
         script = 'mount --bind "$0/etc" /etc; mount --bind "$0/var" /var; PATH=$0:$PATH exec "$@"'
-        return [*world[host].enter, "unshare", "--mount", "sh", "-ec", script, str(root), os.path.abspath(harness.BINARY)]
+        return [*world[host].enter, "unshare", "--mount", "sh", "-ec", script, str(root),
+                os.path.abspath(harness.BINARY)]
 
     def install(self, world, host, folder, code=0):
         done = subprocess.run([*self.private_system(world, host), "cluster", "install",
@@ -69,7 +75,8 @@ class Folders(Case):
             self.assertIn(text, config.read_text())
         self.assertIn('validity = "8s"', (world.admin.parent / "f.example/holdfast.toml").read_text())
         self.assertEqual((world.admin.parent / "b.example/credentials/global.key").read_text(), key)
-        self.assertEqual(len({(world.profile(name, "shop") / "token").read_text() for name in ("eu", "us", "global")}), 1)
+        tokens = {(world.profile(name, "shop") / "token").read_text() for name in ("eu", "us", "global")}
+        self.assertEqual(len(tokens), 1)
         for name in ("eu", "global"):
             subprocess.run(["promtool", "check", "config", world.profile(name, "prometheus") / "prometheus.yml"],
                            check=True, capture_output=True)
@@ -158,8 +165,7 @@ class Running(Case):
         for host in (world[name] for name in "abc"):
             host.stop()
             world.deploy(host.name[0])
-            world.wait_status(lambda status, host=host: all(row["node"] == "ready" for row in status["machines"]
-                                                 if row["name"] == host.name), "its ready nodes")
+            world.wait_status(functools.partial(are_nodes_ready, host.name), "its nodes are ready")
             world.token("granted-meanwhile")
         answer = found.wait(sites.DEADLINE)
         self.assertEqual(answer.code, 0, f"{answer}\n{world.logged()}")

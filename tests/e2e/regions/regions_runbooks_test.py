@@ -57,7 +57,8 @@ class LostSite(Case):
         before = int(self.acquire("eu", "lost", "eu.orders")["fencing_token"])
 
         world["c"].wipe()
-        self.assertTrue(self.install_when_asked("d", "cluster", "replace", "c.example", "--with", "d.example")["healthy"])
+        status = self.install_when_asked("d", "cluster", "replace", "c.example", "--with", "d.example")
+        self.assertTrue(status["healthy"])
         self.assertEqual(world.voters(), ["a", "b", "d"])
         self.assertEqual((world.profile("us", "shop") / "global-endpoints").read_text(),
                          "b.example:7450,a.example:7450,d.example:7450\n")
@@ -165,7 +166,6 @@ class Certificates(Case):
                              (world.admin.parent / "b.example/credentials" / name).read_text())
         self.acquire("eu", "kept", "us.orders", code=NOT_DONE)
         self.assert_serves()
-
 
 
 if __name__ == "__main__":

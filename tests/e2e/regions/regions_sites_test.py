@@ -27,7 +27,8 @@ class Sites(sites.TestCase):
             step(world)
 
     def one_identity_works_everywhere(self, world):
-        watch = harness.Background(["watch", "watched", "-n", "eu.orders", "--profile", str(world.profile("us", "shop"))])
+        watch = harness.Background(["watch", "watched", "-n", "eu.orders", "--profile",
+                                    str(world.profile("us", "shop"))])
         self.addCleanup(watch.close)
         watch.wait_line(lambda line: "STARTED" in line, "the watch")
         world.json_in("ap", "acquire", "watched", "-n", "eu.orders", identity="shop")
