@@ -5,6 +5,7 @@ and TLS handshakes therefore take their real round trips, and a cut loses packet
 """
 
 import collections
+import contextlib
 import fcntl
 import heapq
 import itertools
@@ -60,7 +61,8 @@ class Relay:
                     self.accept(site, os.read(tap, 1 << 16), now)
             while self._in_flight and self._in_flight[0][0] <= now:
                 _, _, target, frame = heapq.heappop(self._in_flight)
-                os.write(self.taps[target], frame)
+                with contextlib.suppress(OSError):  # The device of a new site is not up yet.
+                    os.write(self.taps[target], frame)
             if 0 in ready:
                 if not (line := os.read(0, 1 << 16)):
                     return

@@ -179,7 +179,7 @@ class Running(Case):
 
         # Only the first region knows that this token was revoked.
         self.assertIn("was revoked", world.json("identity", "add", "former", code=USAGE)["error"]["message"])
-        self.assertTrue(world.json("cluster", "status")["healthy"])
+        world.wait_healthy()
 
         # An interrupted founding leaves these files, which must cost no identity.
         for name in ("eu", "us", "global"):

@@ -57,8 +57,8 @@ class LostSite(Case):
         before = int(self.acquire("eu", "lost", "eu.orders")["fencing_token"])
 
         world["c"].wipe()
-        status = self.install_when_asked("d", "cluster", "replace", "c.example", "--with", "d.example")
-        self.assertTrue(status["healthy"])
+        self.install_when_asked("d", "cluster", "replace", "c.example", "--with", "d.example")
+        world.wait_healthy()
         self.assertEqual(world.voters(), ["a", "b", "d"])
         self.assertEqual((world.profile("us", "shop") / "global-endpoints").read_text(),
                          "b.example:7450,a.example:7450,d.example:7450\n")
@@ -90,7 +90,8 @@ class LostSite(Case):
         world["e"].stop()
         (world.admin.parent / "e.example/credentials/prometheus.token").write_text(files[0].read_text())
         (world.admin / "clients/prometheus/token").write_text("a-token-that-was-added-later\n")
-        self.assertTrue(self.install_when_asked("e", "region", "add", "ap=e.example")["healthy"])
+        status = self.install_when_asked("e", "region", "add", "ap=e.example")
+        self.assertEqual([(row["region"], row["voters"]) for row in status["regions"]], [("ap", 1), ("us", 1)])
         self.assertEqual(world.voters(), ["b", "d", "e"])
         self.acquire("ap", "kept", "us.orders", code=NOT_DONE)
         self.assert_serves()
@@ -142,6 +143,7 @@ class LostTier(Case):
             world[host].wipe()
         world.wait_status(lambda status: not status["quorum"], "no quorum")
         self.on_voter("b", "recover")
+        world.wait_status(lambda status: status["quorum"], "a quorum")
         world.json_in("global", "cluster", "remove", "a.example,c.example")
         self.wait_for_lost_state()
         self.assertEqual(self.tier_domains("b"), [])
