@@ -79,8 +79,8 @@ void AddLeasedOptions(Verb& verb, PoolOptions& options, bool change) {
              change ? "Leased: new list of regions; regions that remain keep their weight"
                     : "Leased: regions whose agents may spend the pool")
       .Time("--lease", options.lease,
-            "Leased: how long a region keeps admitting requests while the service is unreachable "
-            "(10s, or 20s or more in a global cluster)")
+            "Leased: how long a region keeps admitting requests while the service is unreachable; "
+            "in a global cluster, the default is at least 20s (10s)")
       .Tokens("--reserve", options.reserve, 0,
               "Leased: tokens that each region may spend after its lease expires; 0 means none")
       .Flag(change ? "--unfunded,!--funded" : "--unfunded", options.unfunded,
