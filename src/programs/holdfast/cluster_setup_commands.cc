@@ -156,12 +156,16 @@ using Processes = std::vector<std::unique_ptr<process::ChildProcess>>;
 
 // Problems such as a port in use are reported here, instead of in the log of one machine.
 Status CheckMachineCanStart(const AdminFolder& folder, const Machine& machine) {
-  for (const Path& path : ListConfigs(folder, machine)) {
+  const std::vector<Path> configs = ListConfigs(folder, machine);
+  if (configs.empty()) {
+    return NotFoundError("its folder is missing");
+  }
+  for (const Path& path : configs) {
     HF_ASSIGN_OR_RETURN(const auto config, server::LoadConfig(path, {}));
     HF_ASSIGN_OR_RETURN(const auto setup, cluster::PrepareMachine(config));
     HF_RETURN_IF_ERROR(CheckPortsAreFree(setup));
   }
-  return ListConfigs(folder, machine).empty() ? NotFoundError("its folder is missing") : Status();
+  return {};
 }
 
 Result<Processes> StartMachines(const AdminFolder& folder, const cluster::Machines& machines) {
@@ -202,16 +206,18 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder,
   HF_ASSIGN_OR_RETURN(const Profile profile, ReadProfileFolder(folder.path(), false));
   const std::string endpoints = absl::StrJoin(profile.endpoints, ",");
   std::optional<Deployment> regions;
+  std::unique_ptr<ClusterAccess> access;
   if (folder.HasRegions()) {
     HF_ASSIGN_OR_RETURN(regions, Deployment::Open(folder));
+  } else {
+    HF_ASSIGN_OR_RETURN(access, ClusterAccess::Open({folder.path(), {}, {}}));
   }
-  HF_ASSIGN_OR_RETURN(const auto accesses, ClusterAccess::OpenAll({folder.path(), {}, {}}));
   HF_ASSIGN_OR_RETURN(const Processes processes, StartMachines(folder, machines));
   bool is_interrupted = false;
   Status started = WaitUntil(invocation, kStartTimeout, [&] {
     const std::string problem = regions.has_value()
                                     ? regions->Inspect().FirstProblem()
-                                    : WhyNotSettled(accesses[0]->Survey(), accesses[0]->machines());
+                                    : WhyNotSettled(access->Survey(), access->machines());
     constexpr timespec kNoWait{};
     is_interrupted = sigtimedwait(&signals, nullptr, &kNoWait) > 0;
     return is_interrupted ? "" : problem;

@@ -15,7 +15,6 @@ namespace {
 namespace pb = etcdserverpb;
 namespace store = journal::etcd;
 
-// Every etcd.prefix begins with a slash, so no log contains this key.
 constexpr Duration kReadTimeout = Seconds(1);
 constexpr Duration kChangeTimeout = Seconds(5);
 constexpr Duration kMaintenanceTimeout = Seconds(600);
@@ -133,6 +132,7 @@ Status EtcdAdmin::MoveLeader(std::uint64_t member_id) {
   return Change("/etcdserverpb.Maintenance/MoveLeader", request, kChangeTimeout);
 }
 
+// Every etcd.prefix begins with a slash, so no log contains these keys.
 Status EtcdAdmin::StoreMachines(const Machines& machines, std::int64_t revision) {
   store::Txn txn;
   txn.guards = {{kMachinesKey, store::Guard::Of::kModified, revision}};
