@@ -58,9 +58,17 @@ endfunction()
 # it. While scripts/select_tests.py decides what to build, the program may be missing, out of date or broken. It is
 # not run then, and its cases are those that it listed last and those in its sources.
 function(holdfast_add_cases prefix program discovery sources labels)
+  # The script writes its list in pieces, and trusts any list that is newer than the program. So runs of ctest that
+  # overlap must wait for each other here, and a list is dropped if the run that was writing it has been interrupted.
+  string(REGEX REPLACE "_include[.]cmake$" "_tests.cmake" last_discovered "${discovery}")
+  set(unfinished "${last_discovered}.unfinished")
+  file(LOCK "${last_discovered}.lock" GUARD FUNCTION)
+  if(EXISTS "${unfinished}")
+    file(REMOVE "${last_discovered}" "${unfinished}")
+  endif()
+
   set(cases "")
   if(DEFINED ENV{HOLDFAST_LIST_UNBUILT_TESTS})
-    string(REGEX REPLACE "_include[.]cmake$" "_tests.cmake" last_discovered "${discovery}")
     include("${last_discovered}" OPTIONAL)
     set(unbuilt "")
     foreach(source IN LISTS sources)
@@ -76,7 +84,9 @@ function(holdfast_add_cases prefix program discovery sources labels)
     endforeach()
     list(APPEND cases ${unbuilt})
   elseif(EXISTS "${program}")
+    file(TOUCH "${unfinished}")
     include("${discovery}")
+    file(REMOVE "${unfinished}")
   endif()
   holdfast_describe_tests("${labels};case" "${program}" ${cases})
 endfunction()

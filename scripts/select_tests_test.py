@@ -52,6 +52,30 @@ class Selection(unittest.TestCase):
         for pattern in ("value", "Grant"):
             self.assertEqual(self.select("-R", pattern), ["", "core", "0 optimized"])
 
+    def discover_core(self, meanwhile):
+        """Runs ctest with a script that, like CMake's, writes its list in two pieces unless the list exists.
+        The Python statement `meanwhile` runs between the pieces."""
+        listed = self.build / "core_tests.cmake"
+        (self.build / "core").touch()
+        (self.build / "core_include.cmake").write_text(f"""
+            if(NOT EXISTS "{listed}")
+              file(WRITE "{listed}" "add_test(core.Locks.Grant true)\n")
+              execute_process(COMMAND "{sys.executable}" -c [[{meanwhile}]])
+              file(APPEND "{listed}" "add_test(core.Locks.Expire true)\n")
+            endif()
+            include("{listed}")""")
+        return subprocess.run(["ctest", "--show-only"], cwd=self.build, check=False, capture_output=True, text=True)
+
+    def test_no_other_run_can_read_a_list_while_it_is_written(self):
+        lock = str(self.build / "core_tests.cmake.lock")
+        done = self.discover_core(f"import fcntl; fcntl.lockf(open({lock!r}, 'a'), fcntl.LOCK_EX | fcntl.LOCK_NB)")
+        self.assertIn("BlockingIOError", done.stderr)
+        self.assertIn("core.Locks.Expire", done.stdout)
+
+    def test_an_interrupted_run_loses_no_cases(self):
+        self.assertEqual(self.discover_core("import os; os.kill(os.getppid(), 9)").returncode, -9)
+        self.assertIn("core.Locks.Expire", self.discover_core("pass").stdout)
+
     def test_only_a_slow_test_needs_further_packages(self):
         self.assertIn("--slow", self.select("-R", "Starts")[0])
 
