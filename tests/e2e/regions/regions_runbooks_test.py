@@ -38,7 +38,14 @@ class Case(sites.TestCase):
     def install_when_asked(self, letter, *words, code=0):
         """Runs a command that waits for a new machine, and returns the status that it prints."""
         call = self.in_background(self.world, *words, "-o", "json")
-        self.assertIn(f"{letter}.example", next(line for line in call.process.stderr if '"folder"' in line))
+        notices = []
+        for line in call.process.stderr:
+            notices.append(line)
+            if '"folder"' in line:
+                break
+        else:
+            self.fail(f"it has asked for no machine: {notices}\n{call.wait()}\n{self.world.logged()}")
+        self.assertIn(f"{letter}.example", notices[-1])
         self.world.deploy(letter)
         answer = call.wait(sites.DEADLINE)
         self.assertEqual(answer.code, code, f"{answer}\n{self.world.logged()}")
