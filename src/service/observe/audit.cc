@@ -484,7 +484,8 @@ void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64
 
 bool AuditLog::CheckRoom(std::size_t bytes) {
   bytes_since_room_check_ += bytes;
-  if (bytes_since_room_check_ >> 20U > 0 || clock_.Now() >= next_room_check_) {
+  // An outdated "no" would drop records that fit, so only a "yes" is remembered.
+  if (!has_room_ || bytes_since_room_check_ >> 20U > 0 || clock_.Now() >= next_room_check_) {
     has_room_ = options_.has_room();
     next_room_check_ = clock_.Now() + Seconds(1);
     bytes_since_room_check_ = 0;

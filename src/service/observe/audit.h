@@ -34,7 +34,7 @@ struct AuditOptions {
   bool renewals = false;
   std::size_t queue_max = 65'536;  // records
   AuditRotation rotation = {};
-  // The writer calls it after each second or MiB, and drops records while it returns false.
+  // The writer calls it after each second or MiB, and drops only records for which it says false.
   std::function<bool()> has_room = [] { return true; };
 };
 

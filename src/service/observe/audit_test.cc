@@ -1,5 +1,6 @@
 #include "service/observe/audit.h"
 
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
@@ -241,6 +242,25 @@ TEST_F(AuditTest, CountsWhatDidNotFit) {
   ASSERT_EQ(lines.size(), 4U);
   EXPECT_EQ(lines[3]["kind"], "gap");
   EXPECT_EQ(lines[3]["dropped"], 1);
+}
+
+TEST_F(AuditTest, DropsNoRecordOnceTheDiskHasRoomAgain) {
+  std::atomic<bool> was_checked = false;
+  const auto check_room = [&] {
+    const bool has_room = was_checked.exchange(true);
+    was_checked.notify_one();
+    return has_room;
+  };
+  auto opened = AuditLog::Open(clock_, {.path = path_, .has_room = check_room});
+  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  audit_ = std::move(*opened);
+  Apply(AcquireOf("lost"), GrantOf(1));
+  was_checked.wait(false);
+  Apply(AcquireOf("kept"), GrantOf(2));
+  auto lines = Lines();
+  ASSERT_EQ(lines.size(), 2U);
+  EXPECT_EQ(lines[0]["dropped"], 1);
+  EXPECT_EQ(lines[1]["resource"], "kept");
 }
 
 TEST_F(AuditTest, TheFileIsPrivateAndAppendedTo) {
