@@ -34,6 +34,11 @@ def share_admitted(takes: list[dict[str, Any]]) -> float:
     return round(float(statistics.mean(take["admitted"] for take in takes)), 4) if takes else 0.0
 
 
+def longest_pause(clients: list[Any], began: float, ended: float) -> float:
+    served = sorted(grant["received"] for client in clients for grant in client.records(began, ended))
+    return round(float(max(b - a for a, b in zip([began, *served], [*served, ended]))), 1)
+
+
 class Run:
     def __init__(self, world: Any, regions: list[str], shifts: bool) -> None:
         self.world, self.regions, self.shifts, self.runs = world, regions, shifts, 0
@@ -68,6 +73,7 @@ class Run:
         others = [region for region in self.regions if region != site]
         owner = site if site in self.regions else others[0]
         self.world.lead_global_from(f"{LAYOUT[site]}.example")
+        unaffected = self.use_new_domain(others[-1], others[-1:], 20)[others[-1]]
         clients = self.use_new_domain(owner, self.regions, 20)
         self.world.json("quota", "create", f"pool{self.runs}", "--rate", f"{RATE}/s", "--burst", str(BURST),
                         "--regions", ",".join(self.regions))
@@ -82,10 +88,11 @@ class Run:
         self.world.wan.heal()
         self.world.wait_healthy()
         grants = [grant for client in clients.values() for grant in client.records()]
-        served = sorted(grant["received"] for region in others for grant in clients[region].records(began, ended))
+        pause = longest_pause([clients[region] for region in others], began, ended)
+        pause_elsewhere = longest_pause([unaffected], began, ended)
         takes: list[dict[str, Any]] = [{**take, "region": region}
                                        for region, client in senders for take in client.records()]
-        for client in [*clients.values(), *(client for _, client in senders)]:
+        for client in [unaffected, *clients.values(), *(client for _, client in senders)]:
             client.close()
 
         def least_share(since: float, until: float) -> float:
@@ -93,7 +100,7 @@ class Run:
                                        and since <= take["received"] < until]) for region in others)
 
         return {"cut": site, "direction": direction, "second_owner": sites.find_second_owner(grants),
-                "longest_without_a_grant_s": round(max(b - a for a, b in zip([began, *served], [*served, ended])), 1),
+                "longest_without_a_grant_s": pause, "the_same_in_a_healthy_region_s": pause_elsewhere,
                 "admitted_in_worst_second": min(least_share(began + at, began + at + 1) for at in range(int(seconds))),
                 "admitted_from_20_s": least_share(began + SETTLING_SECONDS, ended),
                 "above_bound": round(sites.exceeds_bound([take for take in takes if take["admitted"]], RATE, BURST))}

@@ -55,6 +55,11 @@ class Tier:
         """With less than four election timeouts, an election can outlast the validity."""
         return math.ceil(4 * self.election_ms / 1000)
 
+    @property
+    def validity_seconds_default(self) -> int:
+        """After a cut in one direction, an election can take four timeouts and a few round trips."""
+        return max(math.ceil(5 * self.election_ms / 1000), VALIDITY_SECONDS_DEFAULT)
+
 
 def etcd_user_of(region: str) -> str:
     return f"holdfast-{region}"
@@ -144,7 +149,7 @@ key = "credentials/global.key"
 def choose_validity(options: argparse.Namespace, tier: Tier) -> int:
     """A running tier keeps its first validity, so a later run changes it only with --validity."""
     needed = tier.validity_seconds_min
-    validity: int = options.validity or recorded_validity(options.directory) or max(needed, VALIDITY_SECONDS_DEFAULT)
+    validity: int = options.validity or recorded_validity(options.directory) or tier.validity_seconds_default
     if validity < needed:
         raise Failure(EXIT_USAGE, f"a round trip of {tier.round_trip_ms}ms needs a validity of at least {needed}s, "
                                   f"not {validity}s; pass --validity {needed}s. A tier that regions have joined keeps "
@@ -181,7 +186,7 @@ def build_parser() -> Parser:
                              f"interval (at least {HEARTBEAT_MS_MIN}ms), and the election timeout is ten times that")
     parser.add_argument("--validity", type=parse_validity, metavar="TIME",
                         help="global.validity, such as 10s, which must be at least four election timeouts (default: "
-                             f"that minimum, or {VALIDITY_SECONDS_DEFAULT}s if that is longer)")
+                             f"five of them, or {VALIDITY_SECONDS_DEFAULT}s if that is longer)")
     add_common_options(parser)
     return parser
 

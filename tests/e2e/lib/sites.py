@@ -16,7 +16,7 @@ from lib.wan import Wan
 
 DEADLINE = 180.0
 FENCED = ("--protection", "fenced", "--lock-delay", "0s")
-VALIDITY = 6.0
+VALIDITY = 7.5  # With a round trip of 150 ms.
 Record = dict[str, Any]
 
 

@@ -132,7 +132,7 @@ class SecureCluster(harness.TestCase):
         self.assertEqual(0, checked.code, checked)
 
     def test_a_tier_derives_its_timeouts_from_the_round_trip(self):
-        for round_trip, heartbeat, validity in (("20ms", 50, 6), ("150ms", 150, 6), ("210ms", 210, 9)):
+        for round_trip, heartbeat, validity in (("20ms", 50, 6), ("150ms", 150, 8), ("210ms", 210, 11)):
             self.root = pathlib.Path(self.path(round_trip))
             output = self.create(*TIER, "--round-trip", round_trip, command="create-tier")
             settings, table = (self.files()[name] for name in ("etcd/a1/etcd.env", "regions/b/global.toml"))

@@ -73,7 +73,7 @@ class Folders(Case):
         world.init("--app", "shop=default", "--round-trip", "200ms")
         for text in ('log_level = "debug"', 'name = "shop"', 'election_timeout = "2s"'):
             self.assertIn(text, config.read_text())
-        self.assertIn('validity = "8s"', (world.admin.parent / "f.example/holdfast.toml").read_text())
+        self.assertIn('validity = "10s"', (world.admin.parent / "f.example/holdfast.toml").read_text())
         self.assertEqual((world.admin.parent / "b.example/credentials/global.key").read_text(), key)
         tokens = {(world.profile(name, "shop") / "token").read_text() for name in ("eu", "us", "global")}
         self.assertEqual(len(tokens), 1)

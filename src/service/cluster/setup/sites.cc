@@ -47,9 +47,10 @@ Duration ElectionTimeoutFor(Duration round_trip) {
   return std::max<Duration>(Millis(500), 10 * round_trip);
 }
 
-// An election can take two timeouts, and a region's last renewal may be a quarter of this old.
+// If etcd's leader can send but not receive, it takes up to two timeouts to step down, and the
+// election takes two more. A promotion follows one validity later, which must be within two in all.
 Duration ValidityFor(Duration round_trip) {
-  return std::max<Duration>(Seconds(6), 4 * ElectionTimeoutFor(round_trip));
+  return std::max<Duration>(Seconds(6), 5 * ElectionTimeoutFor(round_trip));
 }
 
 Machines VotersOn(Machines machines) {

@@ -87,10 +87,15 @@ TEST(SitesTest, NoSiteHasHalfWhileThereAreThree) {
   }
 }
 
-TEST(SitesTest, TheValidityOutlastsFourElectionTimeouts) {
+TEST(SitesTest, ThePromotionAfterAOneWayCutTakesAtMostTwoValidities) {
   EXPECT_EQ(ElectionTimeoutFor(Millis(10)), Millis(500));
-  EXPECT_EQ(ValidityFor(Millis(150)), Seconds(6));
-  EXPECT_EQ(ValidityFor(kRoundTripMax), Seconds(12));
+  EXPECT_EQ(ValidityFor(Millis(120)), Seconds(6));
+  for (Duration round_trip = Millis(1); round_trip <= kRoundTripMax; round_trip += Millis(1)) {
+    const Duration validity = ValidityFor(round_trip);
+    const Duration election = 4 * ElectionTimeoutFor(round_trip) + 3 * round_trip;
+    const Duration takeover = validity + validity / 50 + Millis(50) + 2 * round_trip;
+    EXPECT_LE(election + takeover, 2 * validity) << ToMillis(round_trip) << " ms";
+  }
 }
 
 }  // namespace
