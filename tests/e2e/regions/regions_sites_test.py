@@ -69,7 +69,7 @@ class Sites(sites.TestCase):
         for region in ("eu", "us"):
             world.json_in(region, "namespace", "create", "pay")
         pool = world.json(*"quota create api -n pay --rate 60/s --burst 120 --regions eu,us".split())
-        self.assertEqual(pool["lease_ms"], 20_000)
+        self.assertEqual(pool["lease_ms"], 3 * sites.VALIDITY * 1000)
         world.json_in("us", "quota", "create", "local", "-n", "pay", "--mode", "central", "--limit", "100000/day")
         self.assertEqual([[row["pool"] for row in world.json_in(name, "quota", "list", "-n", "pay")["pools"]]
                           for name in ("eu", "us", "global")], [["api"], ["api", "local"], ["api"]])
@@ -98,7 +98,7 @@ class Sites(sites.TestCase):
         promoted = lockers["us"].wait_record(began, "a grant in a new epoch")
         self.assertGreater(promoted["token"], 2**29)
         # By then, the lease from before the cut has ended. bench/site_figures.py has the exact shares.
-        ended = modest.wait_record(began + 22, "a later request", admitted=True)["received"]
+        ended = modest.wait_record(began + 3 * sites.VALIDITY + 2, "a later request", admitted=True)["received"]
         for client in (modest, central):
             self.assertGreater(statistics.mean(take["admitted"] for take in client.records(began, ended)), 0.8)
         self.assertIsNone(holder.process.poll())
