@@ -2,19 +2,22 @@
  * How three machines that run their own etcd members found a cluster, join it, and return after
  * they have lost their disks.
  *
- * Modelled: src/service/cluster/startup, which is rules 1 to 3 and 7 of
+ * Modelled: src/service/cluster/startup and marker, which are rules 1 to 3, 7 and 8 of
  * docs/internals/protocols/supervisor.md.
  *
  * Machine 0 is the first in the list. A machine asks the others one at a time, so their answers
  * may be out of date when it acts on them. Any machine can crash or be wiped between two steps.
+ * With JOBS, there is no permit file. Jobs of the Helm chart send permits instead, and any of their
+ * steps can be late. They run side by side, fail, and start again at any time.
  *
  * Proves: One permit founds one cluster. Even with a copied permit, no cluster is founded beside a
  * voter that knows of grants. A member votes only with the disk that created it. A new member never
- * costs the quorum. A machine never returns to the cluster before a recovery.
+ * costs the quorum. A machine never returns to the cluster before a recovery. All Jobs together found
+ * one cluster, and none gives up while the volumes are unused.
  *
- * Bounds: There are three wipes, and one copy of the permit or one recovery.
+ * Bounds: There are three wipes, and one copy of the permit or one recovery, or else two Jobs.
  *
- * Assumes: etcd changes its members atomically, and only with a quorum.
+ * Assumes: etcd changes its members atomically, and only with a quorum. Nobody deletes the marker.
  *
  * Leaves out: resizing, which src/service/cluster/simulation_test.cc covers.
  *
@@ -25,7 +28,14 @@
  *   plant REUSES_ID  a wiped machine starts as the member that etcd lists for its address
  *   plant JOINS_AS_VOTER  a new member votes before it has started
  *   plant JOINS_OLDER RECOVERIES=1 WIPES=1  a machine leaves a recovered cluster for the one before
+ *   plant MARKER_LAST JOBS=1 WIPES=1  the marker is created after the cluster
+ *   plant MARKER_UNBOUND JOBS=1 WIPES=1  an unfinished marker is good for any empty volumes
+ *   plant MARKER_FINAL JOBS=1 WIPES=1  only the run that has created the marker may found
+ *   plant MARKER_OVERWRITTEN JOBS=2 WIPES=1  a Job that has found no marker replaces a newer one
+ *   plant PERMIT_UNBOUND JOBS=1 WIPES=1  a late permit is good for any empty volumes
  * Other bounds:
+ *   also JOBS=1 WIPES=2
+ *   also JOBS=2 WIPES=1
  *   also COPIES=1
  *   also RECOVERIES=1 WIPES=1
  */
@@ -41,6 +51,9 @@
 #ifndef RECOVERIES
 #define RECOVERIES 0
 #endif
+#ifndef JOBS
+#define JOBS 0
+#endif
 #define CLUSTERS (2 + COPIES + RECOVERIES)
 
 #define Must(rule, condition) assert(condition)
@@ -53,7 +66,16 @@ mtype = { absent, learns, votes };
 /* Disks */
 mtype phase[N] = empty_disk;
 byte cluster[N];
-bool permit = true;
+bool permit = (JOBS == 0);
+
+#if JOBS
+/* A wipe gives a volume a new ID. The IDs of all machines are summed up as the digits of a number. */
+byte volume[N];
+#define VOLUME(m) (volume[m] << (2 * (m)))
+mtype = { missing, bound, closed };
+mtype marker = missing;
+byte marker_volumes, permit_volumes, heard_volumes;
+#endif
 
 /* Each cluster's membership. `intact` is false once the disk that created the member is gone. */
 #define AT(c, m) ((c) * N + (m))
@@ -82,6 +104,9 @@ byte wipes, copies, recoveries;
 
 inline forget(m) {
   added[m] = 0;
+#if JOBS
+  heard_volumes = (m == 0 -> 0 : heard_volumes);
+#endif
   heard_empty = (m == 0 -> 0 : heard_empty)
 }
 
@@ -147,6 +172,11 @@ inline leave_for(m, p) {
 #else
 #define PERMIT_USED (!permit)
 #endif
+#if JOBS && !defined(PERMIT_UNBOUND)
+#define HAS_PERMIT (permit && permit_volumes == VOLUME(0) + heard_volumes)
+#else
+#define HAS_PERMIT permit
+#endif
 #define NEXT ((me + 1) % N)
 #define LAST ((me + 2) % N)
 
@@ -156,10 +186,13 @@ end:
   do
   :: atomic { me == 0 && phase[0] == empty_disk && heard_empty < N - 1 && ANSWERS_EMPTY(heard_empty + 1) ->
        heard_empty++;
+#if JOBS
+       heard_volumes = heard_volumes + VOLUME(heard_empty);
+#endif
        printf("machine %d answers that it is empty\n", heard_empty) }
-  :: atomic { me == 0 && phase[0] == empty_disk && added[0] == 0 && heard_empty == N - 1 && permit ->
+  :: atomic { me == 0 && phase[0] == empty_disk && added[0] == 0 && heard_empty == N - 1 && HAS_PERMIT ->
        printf("machine 0 records that it founds a cluster\n");
-       heard_empty = 0;
+       forget(0);
        phase[0] = founding }
 #ifndef KEEPS_PERMIT
   :: atomic { me == 0 && phase[0] != empty_disk && permit ->
@@ -198,6 +231,9 @@ end:
   :: atomic { wipes < WIPES && phase[me] != empty_disk ->
        printf("machine %d is wiped\n", me);
        wipes++;
+#if JOBS
+       volume[me]++;
+#endif
        discard_member(me);
        phase[me] = empty_disk;
        cluster[me] = 0 }
@@ -214,3 +250,62 @@ end:
        served[clusters] = true }
   od
 }
+
+#if JOBS
+#ifdef MARKER_UNBOUND
+#define IS_BOUND_TO(volumes) true
+#else
+#define IS_BOUND_TO(volumes) (read_volumes == (volumes))
+#endif
+#define IS_UNUSED (wipes == 0 && phase[0] == empty_disk)
+
+/* A round reads the marker, asks the machines one at a time, and takes one step. */
+active [JOBS] proctype Job() {
+  mtype read;
+  byte read_volumes, asked, volumes;
+end:
+  do
+  :: atomic { read == 0 ->
+       Must(no Job gives up while the volumes are unused, marker != closed || !IS_UNUSED);
+       read = (marker == closed -> 0 : marker);
+       read_volumes = marker_volumes }
+  :: atomic { read != 0 && asked < N && phase[asked] == empty_disk ->
+       volumes = volumes + VOLUME(asked);
+       asked++ }
+  :: atomic { read != 0 ->
+       if
+       :: asked < N && phase[asked] != empty_disk ->
+          printf("a Job records that there is a cluster\n");
+          marker = closed;
+          marker_volumes = 0
+#ifdef MARKER_LAST
+       :: asked == N ->
+          permit = true;
+          permit_volumes = volumes
+#else
+#ifdef MARKER_OVERWRITTEN
+       :: asked == N && read == missing ->
+#else
+       :: asked == N && read == missing && marker == missing ->
+#endif
+          printf("a Job creates the marker for the volumes %d\n", volumes);
+#ifdef MARKER_FINAL
+          marker = closed;
+#else
+          marker = bound;
+#endif
+          marker_volumes = volumes
+       :: asked == N && read == bound && IS_BOUND_TO(volumes) ->
+          printf("a Job sends a permit for the volumes %d\n", volumes);
+          permit = true;
+          permit_volumes = volumes
+#endif
+       :: printf("a Job fails, or waits\n")
+       fi;
+       read = 0;
+       read_volumes = 0;
+       asked = 0;
+       volumes = 0 }
+  od
+}
+#endif

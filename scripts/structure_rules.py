@@ -63,6 +63,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/cluster": "",
     "service/cluster/supervisor": "common proto service/cluster service/core service/journal service/replication "
                                   "service/server",
+    "service/cluster/bootstrap": "common",
     "service/cluster/setup": "common service/cluster service/journal service/replication service/server",
     "service/rights": "common/auth service/core",
     "service/region": "service/core service/codec service/journal service/engine service/replication",

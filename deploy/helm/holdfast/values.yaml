@@ -14,12 +14,13 @@ fullnameOverride: ""
 image:
   # The image is in no public registry. Push it to yours, and name that repository here.
   repository: holdfast
-  # By default, the chart's appVersion.
+  # By default, the chart's appVersion. The chart recognizes a release up to 0.3.0 only by this tag. Its Jobs then use
+  # the default one.
   tag: ""
   # Pins the image, as in "sha256:...". The tag then only labels it.
   digest: ""
   pullPolicy: IfNotPresent
-  # The names of the secrets with which the image is pulled.
+  # The names of the secrets with which the image is pulled. The Jobs have their own account, and so use no others.
   pullSecrets: []
 
 # Lets servers run without TLS or without identities. Use it only for a trial. Anonymous clients have the role user,
@@ -27,8 +28,8 @@ image:
 # local_admin: true in server.settings, which release 0.2.0 does not know.
 insecure: false
 
-# The certificate of the API. A cluster with the built-in etcd generates one by default. Over an external etcd, nodes
-# also present it to each other.
+# The certificate of the API. A cluster with the built-in etcd generates and renews one by default. Over an external
+# etcd, nodes also present it to each other.
 tls:
   # Names that a generated or requested certificate needs besides those within the cluster.
   extraDnsNames: []
@@ -46,7 +47,7 @@ auth:
   # An existing secret that has a key for each identity, with its tokens. Without it, a cluster with the built-in etcd
   # generates a token for each identity, for `admin`, and for that of the ServiceMonitor.
   secretName: ""
-  # Each entry is an [[identity]] table of the server's configuration, without its token_file:
+  # Each entry is an [[identity]] table of the server's configuration, without its token_file. A change needs no restart.
   #   - {name: admin, role: admin}
   #   - {name: billing, namespaces: [payments], allow: [{prefix: orders/, verbs: lock}]}
   identities: []
@@ -56,6 +57,8 @@ server:
   resp: false
   # Further settings, such as {log_level: debug, ttl.recovery: 30s}. docs/reference/configuration.md lists them.
   settings: {}
+  # With OnDelete, an upgrade replaces no pod, and each gets the change when you delete it.
+  updateStrategy: RollingUpdate
   # Kubernetes does not let an upgrade change these. To grow a volume, edit its PersistentVolumeClaim.
   storage:
     size: 10Gi
@@ -68,6 +71,8 @@ server:
 cluster:
   # With the built-in etcd, one upgrade can remove fewer than half of the nodes.
   replicas: 3
+  # With the built-in etcd, a pod that is deleted keeps serving for up to this long while the quorum needs it.
+  stopDelaySeconds: 600
   # No two nodes run where this label has the same value. Over an external etcd, the default is
   # topology.kubernetes.io/zone. With the built-in one, nodes by default spread over the machines and zones that exist.
   topologyKey: ""
@@ -129,6 +134,8 @@ ingress:
   enabled: false
   className: ""
   annotations: {}
+  # The service's port: grpc is the main one, which serves HTTP/2 and gRPC too, and http serves only HTTP/1.
+  servicePort: http
   # By default, the Ingress serves every host.
   hosts: []
   # A secret with the certificate that the controller presents.
@@ -152,7 +159,12 @@ serviceMonitor:
   # The entry of auth.identities as which Prometheus reads the metrics of the servers.
   identity: prometheus
 
-# The pods never call the Kubernetes API, so they need an account only for a mesh or a platform's policy.
+# The Jobs of a cluster with the built-in etcd run as the account NAME-bootstrap, which may read and write only the
+# generated secrets and the ConfigMap NAME-founded. With false, create that account and its Role yourself.
+rbac:
+  create: true
+
+# Servers and agents never call the Kubernetes API, so they need an account only for a mesh or a platform's policy.
 serviceAccount:
   create: false
   # By default, the name of the other objects if the account is created, and otherwise the namespace's default account.

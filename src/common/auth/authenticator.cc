@@ -36,7 +36,9 @@ Authenticator::Authenticator(AuthenticatorOptions options, std::shared_ptr<Direc
 
 Result<Authenticator> Authenticator::Create(const AuthenticatorOptions& options) {
   Authenticator authenticator(options, std::make_shared<Directory>());
-  HF_RETURN_IF_ERROR(authenticator.Reload());
+  Status problem;
+  HF_RETURN_IF_ERROR(authenticator.Load(options.identities, problem));
+  HF_RETURN_IF_ERROR(options.awaits_tokens ? Status() : problem);
   return authenticator;
 }
 
@@ -47,16 +49,30 @@ Authenticator Authenticator::ForListener(bool loopback) const {
 }
 
 Status Authenticator::Reload() {
+  return ReplaceIdentities(options_.identities);
+}
+
+Status Authenticator::ReplaceIdentities(std::vector<Identity> tables) {
+  if (tables.empty() != options_.identities.empty()) {
+    return InvalidArgument("", "",
+                           "adding the first identity or removing the last needs a restart");
+  }
   Status problem;
-  HF_ASSIGN_OR_RETURN(
-      loaded_, LoadIdentities(options_.identities, options_.client_certificates, loaded_, problem));
+  HF_RETURN_IF_ERROR(Load(std::move(tables), problem));
+  return problem;
+}
+
+Status Authenticator::Load(std::vector<Identity> tables, Status& problem) {
+  HF_ASSIGN_OR_RETURN(loaded_,
+                      LoadIdentities(tables, options_.client_certificates, loaded_, problem));
+  options_.identities = std::move(tables);
   std::vector<KnownIdentity> identities = loaded_;
   std::vector<std::string> with_revoked_token;
   if (options_.remove_revoked) {
     with_revoked_token = options_.remove_revoked(identities);
   }
   directory_->SetFileIdentities(std::move(identities), std::move(with_revoked_token));
-  return problem;
+  return {};
 }
 
 Result<std::shared_ptr<const Caller>> Authenticator::Authenticate(

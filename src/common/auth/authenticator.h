@@ -33,17 +33,21 @@ struct AuthenticatorOptions {
   bool anonymous_any_address = false;  // The value of `any_address` for anonymous callers.
   bool local_admin = false;  // Anonymous callers whose credentials are local are administrators.
   bool requires_identity = false;  // Whether a certificate is refused if no identity has its name.
+  bool awaits_tokens = false;      // Whether Create accepts token files that cannot be read.
   // It runs whenever the token files have been read. See TokenMemory::Apply.
   std::function<std::vector<std::string>(std::vector<KnownIdentity>&)> remove_revoked = {};
 };
 
-// Thread-safe, except that only one thread at a time may call Reload.
+// Thread-safe, except that only one thread at a time may reload it.
 class Authenticator {
  public:
   // Reads the token files. A kInvalidArgument error names the identity.
   static Result<Authenticator> Create(const AuthenticatorOptions& options);
   // Reads the token files again. An identity whose files cannot be read keeps its tokens.
   Status Reload();
+  // Does the same for other tables. If those are invalid, nothing changes. Neither they nor the
+  // current ones may be empty, because the listeners were checked with those.
+  Status ReplaceIdentities(std::vector<Identity> tables);
   // Returns an authenticator for another listener, with the same directory.
   Authenticator ForListener(bool loopback) const;
 
@@ -62,6 +66,8 @@ class Authenticator {
 
  private:
   Authenticator(AuthenticatorOptions options, std::shared_ptr<Directory> directory);
+  // It fails only if nothing has changed. `problem` names a token file that cannot be read.
+  Status Load(std::vector<Identity> tables, Status& problem);
 
   AuthenticatorOptions options_;
   std::shared_ptr<Directory> directory_;

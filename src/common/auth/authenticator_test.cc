@@ -89,6 +89,25 @@ TEST_F(AuthenticatorTest, OneUnreadableFileDoesNotHoldUpTheReloadOfAnother) {
   EXPECT_EQ(Identify(*authenticator, "Bearer the second token of b"), "b");
 }
 
+TEST_F(AuthenticatorTest, OtherTablesReplaceTheCurrentOnesAndMayAwaitTheirTokens) {
+  const Identity a = WithToken("a", "the first token of a");
+  const Identity b = WithToken("b", "the first token of b");
+  std::filesystem::remove(folder_ + "/b");
+  EXPECT_FALSE(Authenticator::Create({.identities = {a, b}}).ok());
+  auto authenticator = Authenticator::Create({.identities = {a, b}, .awaits_tokens = true});
+  ASSERT_TRUE(authenticator.ok());
+  EXPECT_FALSE(authenticator->ReplaceIdentities({}).ok());
+  EXPECT_FALSE(authenticator->ReplaceIdentities({b, b}).ok());
+  EXPECT_EQ(Identify(*authenticator, "Bearer the first token of a"), "a");
+
+  EXPECT_FALSE(authenticator->ReplaceIdentities({b}).ok());
+  EXPECT_EQ(Identify(*authenticator, "Bearer the first token of a"), "unknown token");
+  EXPECT_EQ(Identify(*authenticator, "Bearer the first token of b"), "unknown token");
+  WithToken("b", "the first token of b");
+  EXPECT_TRUE(authenticator->Reload().ok());
+  EXPECT_EQ(Identify(*authenticator, "Bearer the first token of b"), "b");
+}
+
 TEST_F(AuthenticatorTest, AReloadThatGivesTwoIdentitiesOneTokenChangesNothing) {
   auto authenticator =
       Authenticator::Create({.identities = {WithToken("a", "the first token of a"),

@@ -119,12 +119,12 @@ Result<std::vector<KnownIdentity>> LoadIdentities(const std::vector<Identity>& t
                          "the name is used twice");
     }
     Result<std::vector<TokenHash>> hashes = HashesOf(table);
-    if (!hashes.ok() && !previous.empty()) {
-      problem = hashes.error();
-      hashes = previous[loaded.size()].tokens;
-    }
-    HF_RETURN_IF_ERROR(hashes);
-    if (hashes->empty() && !client_certificates) {
+    if (!hashes.ok()) {
+      problem = problem.ok() ? hashes.error() : problem;
+      const auto known = std::ranges::find_if(
+          previous, [&](const KnownIdentity& each) { return each.caller.principal == table.name; });
+      hashes = known == previous.end() ? std::vector<TokenHash>() : known->tokens;
+    } else if (hashes->empty() && !client_certificates) {
       return BadIdentity(table, "token_sha256 or token_file, or tls.client_ca",
                          "no client can authenticate as it, because it has no token and client "
                          "certificates are not enabled");

@@ -56,9 +56,8 @@ struct KnownIdentity {
   Id128 Digest() const;
 };
 
-// Checks the tables, and reads their token files. A kInvalidArgument error names the identity. With
-// `previous`, which is an earlier result for the same tables, an identity whose files cannot be
-// read keeps its tokens, and `problem` says why.
+// Checks the tables, and reads their token files. A kInvalidArgument error names the identity. One
+// whose files cannot be read keeps the tokens that it has in `previous`, and `problem` says why.
 Result<std::vector<KnownIdentity>> LoadIdentities(const std::vector<Identity>& tables,
                                                   bool client_certificates,
                                                   const std::vector<KnownIdentity>& previous,

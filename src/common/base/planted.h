@@ -169,6 +169,9 @@ enum class Bug {
   kRemovalIgnoresCopies,       // a member is removed although too few others have the state
   kCloneRunsMember,            // a voter runs although another machine is at its address
   kMoveRemovesFirst,           // a healthy member leaves before its successor votes
+  kMarkerIgnoresVolumes,       // a marker lets any empty volumes found a cluster
+  kPermitIgnoresVolumes,       // a late permit founds a cluster on other volumes
+  kStopsWithoutNotice,         // a machine stops without first telling the others that it will
   kRevocationForgotten,        // a repeated declaration brings a revoked token back
   kLeaderTrustsStandby,  // the leader takes requests from a node whose identities are outdated
   kReconnectStorm,       // all clients use one node, and discard their connections on any failure

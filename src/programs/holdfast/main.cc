@@ -38,6 +38,7 @@ int main(int argc, char** argv) {
   AddServerVerb(line);
   AddClusterSetupCommands(line);
   AddClusterMaintenanceCommands(line);
+  AddBootstrapCommand(line);
   AddReplaceCaCommand(line);
   AddIdentityCommands(line);
   AddAgentCommand(line);

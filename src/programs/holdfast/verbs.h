@@ -8,6 +8,7 @@ namespace holdfast::cli {
 
 void AddAgentCommand(CommandLine& line);
 void AddAuditCommand(CommandLine& line);
+void AddBootstrapCommand(CommandLine& line);
 void AddClusterCommands(CommandLine& line);
 void AddClusterMaintenanceCommands(CommandLine& line);
 void AddClusterSetupCommands(CommandLine& line);

@@ -114,6 +114,20 @@ const Report* Observation::NewestCluster() const {
   return newest;
 }
 
+std::string Observation::DescribeEmptyVolumes(const Machines& machines) const {
+  std::string text;
+  for (const Machine& machine : machines) {
+    const Report* report = ReportOf(machine.name);
+    if (report == nullptr || !report->is_empty) {
+      return {};
+    }
+    // Release 0.3.0 has no ID for its disk, so the text lasts only until its next restart.
+    text += fmt::format("{}={}\n", machine.name,
+                        report->volume.empty() ? report->instance : report->volume);
+  }
+  return text;
+}
+
 bool Observation::IsComplete() const {
   return view.has_value() && view->members.size() == view->machines.size() &&
          std::all_of(view->members.begin(), view->members.end(), [this](const Member& member) {

@@ -23,6 +23,13 @@ enum class Phase : std::uint8_t {
   kNoMember = 4,  // It belongs to a cluster, but has no member now.
 };
 
+// How far a machine with cluster.stop_delay has got. The numbers are sent, so they never change.
+enum class Stopping : std::uint8_t {
+  kNo = 0,
+  kWaiting = 1,  // It was told to stop, but keeps serving.
+  kLeaving = 2,  // It may stop at any moment.
+};
+
 struct ClusterId {
   std::uint64_t etcd_id = 0;
   // It is 0 for a founded cluster. Each recovery chooses a higher one, and replaces all clusters
@@ -96,6 +103,7 @@ struct Report {
   std::string version;
   WallTime time{};
   bool is_empty = false;  // The disk has neither a membership nor a node's data.
+  std::string volume;     // With cluster.follow_nodes, the random ID of an empty disk.
   Machines configured;    // The list in the configuration file.
   std::optional<MemberStatus> member;
   bool has_quorum = false;  // Its own member has just served a linearizable read.
@@ -113,6 +121,7 @@ struct Report {
   bool checks_copies = false;      // It is false for release 0.3.0, whose leader keeps no copy.
   bool needs_restart = false;      // Its node.ca or node.key has changed since etcd was started.
   bool awaits_tier = false;        // Its region has never reached the tier, and grants nothing.
+  Stopping stopping = Stopping::kNo;
   std::vector<std::string> warnings;  // The alarms about its disk, certificates and backups.
 };
 
@@ -144,6 +153,9 @@ struct Observation {
   std::string FindStrayRecord() const;
   // Returns the report of a voter in the cluster with the highest generation, or null.
   const Report* NewestCluster() const;
+  // Returns a text that identifies the disks of these machines if all are empty, and otherwise an
+  // empty string. It is never the same again once one of them has been used or wiped.
+  std::string DescribeEmptyVolumes(const Machines& machines) const;
   // Whether exactly the listed machines have members, and all of those vote.
   bool IsComplete() const;
   // When etcd removes a member, it applies nothing else until its writes to that member have ended.

@@ -102,7 +102,9 @@ StartupPlan PlanFounding(const LocalFacts& local, const Observation& seen) {
   }
   const bool is_first = own.machines.front().name == local.self.name;
   std::string why = WhyNotAllEmpty(local, seen);
-  const bool has_permit = local.permit == Permit::kFile || local.permit == Permit::kFromCommand;
+  const bool has_permit = (local.permit == Permit::kFile || local.permit == Permit::kFromCommand) &&
+                          (local.permit_volumes.empty() || Planted(Bug::kPermitIgnoresVolumes) ||
+                           local.permit_volumes == seen.DescribeEmptyVolumes(own.machines));
   if (why.empty() && !(is_first && has_permit)) {
     why = local.permit == Permit::kExpiredFile
               ? "the permit has expired"

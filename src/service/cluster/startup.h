@@ -23,6 +23,8 @@ struct LocalFacts {
   std::string instance;
   Membership membership;
   Permit permit = Permit::kNone;
+  // Unless it is empty, the permit is only for the disks that DescribeEmptyVolumes gives this text.
+  std::string permit_volumes;
   bool has_member_data = false;
   bool has_node_data = false;
   // The etcd process that was started for the recorded learner has not ended yet.

@@ -43,7 +43,8 @@ Result<std::unique_ptr<AccessControl>> AccessControl::Open(const Config& config)
                                      .loopback = net::IsLoopback(config.listen),
                                      .anonymous_any_address = config.anonymous_any_address,
                                      .local_admin = config.local_admin,
-                                     .requires_identity = config.tls_require_identity};
+                                     .requires_identity = config.tls_require_identity,
+                                     .awaits_tokens = config.reload_identities};
   // Only these machines get their files as copies of generated folders. Elsewhere, as in
   // Kubernetes, a token that is put back into its file works again.
   if (!config.cluster_nodes.empty() && !config.cluster_follow_nodes) {
@@ -59,9 +60,14 @@ Result<std::unique_ptr<AccessControl>> AccessControl::Open(const Config& config)
   return access;
 }
 
-Status AccessControl::Reload() {
+Status AccessControl::Reload(const std::function<Result<Config>()>& source) {
   const std::uint64_t before = main_->directory().revocations();
-  const Status read = main_->Reload();
+  // Tokens are revoked even while the tables are invalid.
+  Status read = main_->Reload();
+  if (source) {
+    const Result<Config> config = source();
+    read = config.ok() ? main_->ReplaceIdentities(config->identities) : config.error();
+  }
   const Status saved = SaveMemory();
   if (main_->directory().revocations() != before) {
     log::Info("a token was revoked, which ends its watches and waiting requests");

@@ -2,6 +2,7 @@
 // token files and the log.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -26,8 +27,9 @@ class AccessControl {
   const auth::Authenticator& for_resp() const { return *resp_; }
 
   // These write to the data directory, so the runner must have locked it. The first reads the token
-  // files again, and the second is the runner's engine::StateListener.
-  Status Reload();
+  // files again, and with `source` also the tables. The second is the runner's
+  // engine::StateListener.
+  Status Reload(const std::function<Result<Config>()>& source = {});
   void OnState(const core::Machine& machine, bool follows);
 
  private:

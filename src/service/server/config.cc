@@ -12,6 +12,8 @@
 #include <fmt/format.h>
 
 #include "common/auth/settings_file.h"
+#include "common/base/status_macros.h"
+#include "common/base/text_file.h"
 #include "common/base/value_text.h"
 #include "common/net/listen.h"
 #include "service/cluster/machines.h"
@@ -184,6 +186,27 @@ Status CheckNode(const Config& config) {
 // that uses them therefore works with every image.
 constexpr const char* kInitialLevelVariable = "HOLDFAST_INITIAL_FEATURE_LEVEL";
 constexpr const char* kBackupDirVariable = "HOLDFAST_BACKUP_DIR";
+constexpr const char* kDefaultsVariable = "HOLDFAST_DEFAULTS";
+
+Status ApplyOverride(const settings::SettingsTable& table, const std::string& text) {
+  const std::size_t equals = text.find('=');
+  if (equals == std::string::npos) {
+    return InvalidArgument(text, "KEY=VALUE", "\"" + text + "\" is not of the form KEY=VALUE");
+  }
+  return table.Set(text.substr(0, equals), text.substr(equals + 1));
+}
+
+Status ApplyDefaultsVariable(const settings::SettingsTable& table) {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the server never changes its environment
+  const char* defaults = std::getenv(kDefaultsVariable);
+  for (const std::string& line : LinesOf(defaults == nullptr ? "" : defaults)) {
+    if (const Status applied = line.empty() ? Status() : ApplyOverride(table, line);
+        !applied.ok()) {
+      return applied.error().WithContext(kDefaultsVariable);
+    }
+  }
+  return {};
+}
 
 Status CheckInitialLevel(const Config& config, const char* source) {
   const std::string limit = fmt::format("1 to {}, or latest", core::kFeatureLevelMax);
@@ -230,6 +253,7 @@ Result<Config> ReadConfig(const std::string& path, const std::vector<std::string
     config.backup_dir = directory;
   }
   const settings::SettingsTable table = SettingsOf(config);
+  HF_RETURN_IF_ERROR(ApplyDefaultsVariable(table));
   if (!path.empty()) {
     const Status status = auth::ReadSettingsFile(
         path, config.identities,
@@ -240,14 +264,7 @@ Result<Config> ReadConfig(const std::string& path, const std::vector<std::string
     ResolveMemberPaths(path, config);
   }
   for (const std::string& text : overrides) {
-    const std::size_t equals = text.find('=');
-    if (equals == std::string::npos) {
-      return InvalidArgument(text, "KEY=VALUE", "\"" + text + "\" is not of the form KEY=VALUE");
-    }
-    const Status status = table.Set(text.substr(0, equals), text.substr(equals + 1));
-    if (!status.ok()) {
-      return status.error();
-    }
+    HF_RETURN_IF_ERROR(ApplyOverride(table, text));
   }
   const Status status = DeriveMemberSettings(config);
   if (!status.ok()) {

@@ -26,6 +26,7 @@ struct Config {
   bool insecure = false;
   bool anonymous_any_address = false;
   bool local_admin = false;
+  bool reload_identities = false;
   std::string initial_feature_level = "1";  // A number, or "latest".
   std::string log_level = "info";
   std::string audit_log;
@@ -77,6 +78,7 @@ struct Config {
   std::string cluster_nodes;  // If it is set, the machine runs its own etcd member.
   std::string cluster_permit_file;
   bool cluster_follow_nodes = false;
+  Duration cluster_stop_delay{};
   std::string cluster_etcd_program;
   std::string cluster_etcd_metrics_listen;
   Duration cluster_election_timeout = Millis(500);

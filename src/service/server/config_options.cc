@@ -43,6 +43,9 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
       "On a server without identities, makes gRPC clients that connect from 127.0.0.1 or ::1 "
       "administrators, even if other machines can reach the listener. It is meant for a trial in a "
       "container.");
+  table.Boolean("reload_identities", config.reload_identities,
+                "Applies changed [[identity]] tables without a restart. An identity whose token "
+                "file is missing has no token until it appears.");
   table.Text("initial_feature_level", config.initial_feature_level,
              "The feature level at which a new log starts: a number, or latest for the highest one "
              "that this release supports. It never changes an existing log. The environment "
@@ -198,6 +201,9 @@ void AddMemberSettings(SettingsTable& table, Config& config) {
   table.Boolean("cluster.follow_nodes", config.cluster_follow_nodes,
                 "Reloads cluster.nodes, and resizes the cluster when the files of all running "
                 "machines agree on a new list. It is meant for Kubernetes.");
+  table.Time("cluster.stop_delay", config.cluster_stop_delay, Duration::zero(), Seconds(86'400),
+             "How long a machine keeps serving after SIGTERM while the quorum needs it. A second "
+             "signal ends the delay.");
   table.Text("cluster.etcd_program", config.cluster_etcd_program,
              "The etcd program. If it is empty, the one that came with Holdfast is used, or else "
              "the one on the PATH.");

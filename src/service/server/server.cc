@@ -370,7 +370,7 @@ void Server::Refresh() {
   const auto note = [&problem](const Status& read) {
     problem = read.ok() ? problem : read.error().message;
   };
-  note(access_->Reload());
+  note(access_->Reload(config_.reload_identities ? config_source_ : ConfigSource()));
   note(RenewCertificate());
   note(front_->ReloadTls());
   note(resp_tls_ != nullptr ? resp_tls_->Reload() : Status());

@@ -39,6 +39,11 @@ image: {{ list (printf "%s:%s" .Values.image.repository $tag) .Values.image.dige
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end -}}
 
+{{/* Whether the tag names a release up to 0.3.0. */}}
+{{- define "holdfast.hasOldImage" -}}
+{{- if regexMatch "^v?0[.][1-3][.]" (toString .Values.image.tag) }}yes{{ end -}}
+{{- end -}}
+
 {{/* OpenShift assigns the user and the group itself, and refuses pods that ask for others. */}}
 {{- define "holdfast.isOpenShift" -}}
 {{- $openshift := (.Values.global).openshift -}}
@@ -181,34 +186,4 @@ secret:
   secretName: {{ quote . }}
   defaultMode: 288  # 0440
   items: [{key: ca.crt, path: ca.crt}, {key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
-{{- end -}}
-
-{{/*
-The name of the Job that founds a cluster, or nothing if this revision must not found one. Only an installation that
-finds no trace of an earlier one may do that, and an upgrade that replaces a Job which has not succeeded.
-*/}}
-{{- define "holdfast.foundingJob" -}}
-{{- if include "holdfast.hasOwnEtcd" . -}}
-  {{- $name := include "holdfast.name" . -}}
-  {{- $namespace := .Release.Namespace -}}
-  {{- $allowed := false -}}
-  {{- if not (include "holdfast.canLookUp" .) -}}
-    {{- /* A rendering with generated secrets can be applied only once. Any other may be applied again at any time. */ -}}
-    {{- $allowed = and .Release.IsInstall (not .Values.cluster.tlsSecretName) -}}
-  {{- else if lookup "v1" "ConfigMap" $namespace (printf "%s-founded" $name) -}}
-    {{- $allowed = false -}}
-  {{- else if .Release.IsInstall -}}
-    {{- $allowed = not (or (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $name))
-                           (lookup "v1" "Secret" $namespace (printf "%s-node-tls" $name))) -}}
-  {{- else -}}
-    {{- $succeeded := false -}}
-    {{- range (lookup "batch/v1" "Job" $namespace "").items -}}
-      {{- if regexMatch (printf "^%s-found-[0-9]+$" $name) .metadata.name -}}
-        {{- $succeeded = or $succeeded (.status).succeeded -}}
-        {{- $allowed = not $succeeded -}}
-      {{- end -}}
-    {{- end -}}
-  {{- end -}}
-  {{- if $allowed }}{{ $name }}-found-{{ .Release.Revision }}{{ end -}}
-{{- end -}}
 {{- end -}}

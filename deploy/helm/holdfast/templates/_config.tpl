@@ -13,7 +13,7 @@
 
 {{/* The host that stands for IPv4 and IPv6. On a kernel without IPv6, releases up to 0.3.0 cannot listen on it. */}}
 {{- define "holdfast.anyHost" -}}
-{{- regexMatch "^v?0[.][1-3][.]" (toString .Values.image.tag) | ternary "0.0.0.0" "[::]" -}}
+{{- include "holdfast.hasOldImage" . | empty | ternary "[::]" "0.0.0.0" -}}
 {{- end -}}
 
 {{/* The configuration file of the servers. A JSON string, list of strings or boolean is also valid TOML. */}}
@@ -81,6 +81,10 @@ peers = {{ include "holdfast.host" . | toJson }}
 [ttl]
 failover = "2s"
 {{- end }}
+{{- end -}}
+
+{{/* The next part of that file. */}}
+{{- define "holdfast.identityTables" -}}
 {{- range include "holdfast.identities" . | fromJsonArray }}
 
 [[identity]]
@@ -98,14 +102,39 @@ allow = [
 {{- end }}
 {{- end -}}
 
-{{/* The rest of that file. Running pods follow this list, so it is no part of the checksum that replaces them. */}}
-{{- define "holdfast.nodeList" -}}
+{{/* What a server reads only when it starts, so that a change must replace the pods. */}}
+{{- define "holdfast.configChecksum" -}}
+{{- $identities := include "holdfast.identityTables" . -}}
+{{- $reloads := dig "reload_identities" true (include "holdfast.settings" . | fromJson) | toString | eq "true" -}}
+{{- if and $reloads (not (include "holdfast.hasOldImage" .)) }}{{ $identities = empty $identities | toString }}{{ end -}}
+{{- print (include "holdfast.config" .) $identities | sha256sum -}}
+{{- end -}}
+
+{{/* The time for which a pod delays its stop while the quorum needs it, in seconds. */}}
+{{- define "holdfast.stopDelay" -}}
+{{- include "holdfast.hasOwnEtcd" . | empty | ternary 0 (dig "stopDelaySeconds" 600 .Values.cluster) | int -}}
+{{- end -}}
+
+{{/* Settings that are newer than 0.3.0. The pods of an older image would refuse them in the configuration file. */}}
+{{- define "holdfast.defaults" -}}
+reload_identities=true
+{{- if include "holdfast.hasOwnEtcd" . }}
+cluster.stop_delay={{ include "holdfast.stopDelay" . }}s
+{{- end }}
+{{- if not (hasKey (include "holdfast.settings" . | fromJson) "audit_log") }}
+audit_log=/var/lib/holdfast/audit.jsonl
+audit_file_bytes=32MiB
+audit_keep_bytes=1GiB
+audit_keep_for=365d
+{{- end }}
+{{- end -}}
+
+{{/* The value of cluster.nodes. Running pods follow it. */}}
+{{- define "holdfast.nodes" -}}
 {{- $nodes := list -}}
 {{- range until (int .Values.cluster.replicas) -}}
   {{- $pod := printf "%s-%d" (include "holdfast.name" $) . -}}
   {{- $nodes = append $nodes (printf "%s=%s.%s" $pod $pod (include "holdfast.podDomain" $)) -}}
-{{- end }}
-[cluster]
-nodes = {{ join "," $nodes | toJson }}
-follow_nodes = true
+{{- end -}}
+{{- join "," $nodes -}}
 {{- end -}}

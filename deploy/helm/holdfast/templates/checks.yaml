@@ -74,14 +74,9 @@
         {{- fail (printf "the name cannot change from %s to %s, because fencing tokens would start again at 1" .metadata.name $name) }}
       {{- else if ne (hasKey $labels "holdfast/etcd") (not (empty $ownEtcd)) }}
         {{- fail "a release cannot change between an external and the built-in etcd, because fencing tokens would start again at 1; keep etcd.endpoints as it was" }}
-      {{- else if and $ownEtcd (not (include "holdfast.foundingJob" $)) }}
-        {{- /* Kubernetes stops the pods before the others remove their members, which takes a majority of the old size. */}}
-        {{- $removed := sub .spec.replicas $values.cluster.replicas }}
-        {{- $majority := add1 (div .spec.replicas 2) }}
-        {{- $ready := (.status).readyReplicas | default 0 }}
-        {{- if and (gt $removed 0) (lt (sub $ready $removed) $majority) }}
-          {{- fail (printf "cluster.replicas cannot fall from %v to %v, because the quorum needs %v pods, and only %v ready ones are sure to remain" .spec.replicas $values.cluster.replicas $majority (max 0 (sub $ready $removed))) }}
-        {{- end }}
+      {{- else if $ownEtcd }}
+        {{- include "holdfast.checkReduction" (list $ .) }}
+        {{- include "holdfast.checkRollout" (list $ .) }}
       {{- end }}
     {{- end }}
   {{- end }}

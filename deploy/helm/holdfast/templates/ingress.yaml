@@ -21,6 +21,6 @@ spec:
         paths:
           - path: /
             pathType: Prefix
-            backend: {service: {name: {{ include "holdfast.name" $ }}, port: {name: http}}}
+            backend: {service: {name: {{ include "holdfast.name" $ }}, port: {name: {{ $ingress.servicePort | default "http" }}}}}
     {{- end }}
 {{- end }}

@@ -46,8 +46,10 @@ Status ControlClient::Send(const Machine& machine, const char* method,
                         kRequestTimeout);
 }
 
-Status ControlClient::GrantPermit(const Machine& machine) {
-  return Send(machine, "/holdfast.cluster.wire.Supervisor/GrantPermit", wire::Empty());
+Status ControlClient::GrantPermit(const Machine& machine, const std::string& volumes) {
+  wire::PermitRequest request;
+  request.set_volumes(volumes);
+  return Send(machine, "/holdfast.cluster.wire.Supervisor/GrantPermit", request);
 }
 
 Status ControlClient::StoreMachines(const Machine& through, const Machines& machines,

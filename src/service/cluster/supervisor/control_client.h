@@ -32,7 +32,7 @@ class ControlClient {
   // Runs SurveyMachines, and waits up to `timeout` for each report.
   Observation Survey(const Machines& machines, Duration timeout = Seconds(1));
 
-  Status GrantPermit(const Machine& machine);
+  Status GrantPermit(const Machine& machine, const std::string& volumes = {});
   Status StoreMachines(const Machine& through, const Machines& machines, std::int64_t revision);
   Status RemoveMember(const Machine& through, std::uint64_t member_id);
   Result<MachineCertificates> GetCertificates(const Machine& machine);

@@ -140,9 +140,9 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     return grpc::Status::OK;
   }
 
-  grpc::Status GrantPermit(ServerContext* /*context*/, const wire::Empty* /*request*/,
+  grpc::Status GrantPermit(ServerContext* /*context*/, const wire::PermitRequest* request,
                            wire::Empty* /*response*/) override {
-    shared_.GrantPermit(BootNow());
+    shared_.GrantPermit(request->volumes(), BootNow());
     return grpc::Status::OK;
   }
 

@@ -104,6 +104,16 @@ Result<DataDirectory::Contents> DataDirectory::ReadContents() const {
                   has_log_id, log_id.ok() && !ParseId(*log_id).has_value()};
 }
 
+Result<std::string> DataDirectory::KeepVolumeId(bool is_empty) const {
+  const Path path = path_ / "volume-id";
+  if (!is_empty) {
+    HF_RETURN_IF_ERROR(Exists(path) ? RemoveFile(path) : Status());
+    return std::string();
+  }
+  HF_RETURN_IF_ERROR(StoreFileOnce(path, ToHex(RandomId())));
+  return ReadSmallFile(path);
+}
+
 std::uint64_t DataDirectory::ReadLastToken() const {
   if (!Exists(path_ / engine::kLogMemoryName)) {
     return 0;

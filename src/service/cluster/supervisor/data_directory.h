@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "common/base/file_descriptor.h"
@@ -45,6 +46,9 @@ class DataDirectory {
     bool is_log_id_damaged = false;
   };
   Result<Contents> ReadContents() const;
+  // Returns the random ID of an empty disk, which lasts until that is used or wiped. For any other
+  // disk, it deletes the ID and returns an empty string.
+  Result<std::string> KeepVolumeId(bool is_empty) const;
   // The node must not be running.
   std::uint64_t ReadLastToken() const;
   // Deletes what etcd was receiving from its leader when it was killed, which it never does itself.

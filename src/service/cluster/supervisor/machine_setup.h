@@ -47,14 +47,21 @@ class SharedState {
   Report report(BootTime now) const {
     const std::lock_guard lock(mutex_);
     Report copy = report_;
+    copy.stopping = stopping_;
     if (now - published_at_ > kReportLife) {
       WithdrawClaims(copy);
     }
     return copy;
   }
 
-  void GrantPermit(BootTime now) {
+  void SetStopping(Stopping stopping) {
     const std::lock_guard lock(mutex_);
+    stopping_ = stopping;
+  }
+
+  void GrantPermit(std::string volumes, BootTime now) {
+    const std::lock_guard lock(mutex_);
+    permit_volumes_ = std::move(volumes);
     permit_granted_at_ = now;
   }
 
@@ -63,16 +70,21 @@ class SharedState {
     permit_granted_at_.reset();
   }
 
-  bool HasPermit(BootTime now) const {
+  // Returns the volumes of the permit, if there is one.
+  std::optional<std::string> FindPermit(BootTime now) const {
     const std::lock_guard lock(mutex_);
-    return permit_granted_at_.has_value() && now - *permit_granted_at_ < kPermitLife;
+    return permit_granted_at_.has_value() && now - *permit_granted_at_ < kPermitLife
+               ? std::optional(permit_volumes_)
+               : std::nullopt;
   }
 
  private:
   mutable std::mutex mutex_;
   Report report_;
   BootTime published_at_{};
+  Stopping stopping_ = Stopping::kNo;
   std::optional<BootTime> permit_granted_at_;
+  std::string permit_volumes_;
 };
 
 }  // namespace holdfast::cluster

@@ -132,6 +132,8 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_lacks_node_data(report.lacks_node_data);
   message.set_needs_restart(report.needs_restart);
   message.set_awaits_tier(report.awaits_tier);
+  message.set_volume(report.volume);
+  message.set_stopping(static_cast<std::uint32_t>(report.stopping));
   message.mutable_warnings()->Assign(report.warnings.begin(), report.warnings.end());
 }
 
@@ -170,6 +172,9 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.lacks_node_data = message.lacks_node_data();
   report.needs_restart = message.needs_restart();
   report.awaits_tier = message.awaits_tier();
+  report.volume = message.volume();
+  report.stopping = static_cast<Stopping>(
+      std::min(message.stopping(), static_cast<std::uint32_t>(Stopping::kLeaving)));
   report.warnings.assign(message.warnings().begin(), message.warnings().end());
   return report;
 }

@@ -95,6 +95,11 @@ std::string DescribeNodeDamage(const DataDirectory::Contents& contents,
   return node.is_ready ? "" : DescribeFailure("the node", node);
 }
 
+bool IsEmpty(const LocalFacts& local) {
+  return local.membership.phase == Phase::kEmpty && !local.has_node_data &&
+         !local.has_member_data && !local.is_membership_lost;
+}
+
 bool IsDamagedTokenMemory(const Path& path) {
   const Result<std::string> text = ReadTextFile(path);
   return text.ok() && !auth::TokenMemory::Parse(*text).ok();
@@ -226,7 +231,9 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
   local.is_renamed = std::exchange(local.membership.name, local.self.name) != local.self.name;
   local.is_starting = !member_.is_wanted() && BootNow() - started_at_ < kAddressCheckTime;
   local.was_clone = is_clone_;
-  local.permit = ReadPermit();
+  const std::optional<std::string> granted = shared_.FindPermit(BootNow());
+  local.permit = ReadPermit(granted.has_value());
+  local.permit_volumes = granted.value_or("");
   // Reading these two in this order cannot miss data that the first run has written.
   local.is_first_run = member_.is_wanted() && member_.state().exits == 0;
   HF_ASSIGN_OR_RETURN(const DataDirectory::Contents contents, directory_.ReadContents());
@@ -235,11 +242,13 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
   local.damage = read.ok() ? DescribeNodeDamage(contents, node_.state()) : read.error().message;
   local.node_runs = node_.is_wanted();
   local.last_token = local.node_runs ? 0 : directory_.ReadLastToken();
+  if (setup_.config.cluster_follow_nodes) {
+    HF_ASSIGN_OR_RETURN(volume_, directory_.KeepVolumeId(IsEmpty(local)));
+  }
   return local;
 }
 
-Permit Reconciler::ReadPermit() const {
-  const bool is_granted = shared_.HasPermit(BootNow());
+Permit Reconciler::ReadPermit(bool is_granted) const {
   if (!Exists(setup_.config.cluster_permit_file)) {
     return is_granted ? Permit::kFromCommand : Permit::kNone;
   }
@@ -493,8 +502,8 @@ Status Reconciler::TakeMaintenanceStep(const MaintenanceStep& step, const View& 
 Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen) const {
   Report report = initial_;
   report.membership = local.membership;
-  report.is_empty = local.membership.phase == Phase::kEmpty && !local.has_node_data &&
-                    !local.has_member_data && !local.is_membership_lost;
+  report.is_empty = IsEmpty(local);
+  report.volume = volume_;
   report.configured = configured_;
   report.member = local.member;
   report.has_quorum = seen.view.has_value() && own_member_serves_ &&

@@ -43,7 +43,7 @@ class Reconciler {
   // Returns whether nothing is in progress, so that the next round can wait longer.
   bool RunRound();
   Result<LocalFacts> ReadLocalFacts();
-  Permit ReadPermit() const;
+  Permit ReadPermit(bool is_granted) const;
   Machines ChooseMachinesToAsk(const LocalFacts& local);
   // Also fills in the status of this machine's member.
   Observation Observe(LocalFacts& local);
@@ -80,6 +80,7 @@ class Reconciler {
   bool own_member_serves_ = false;  // It has served a view in this round, even a damaged one.
   std::optional<std::uint64_t> damaged_member_;  // Ours, if it has ever returned a damaged value.
   std::optional<Membership> stored_;  // What cluster.json contained when it was last intact.
+  std::string volume_;
   bool is_clone_ = false;
   const BootTime started_at_;
   std::string join_failure_;

@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "service/cluster/stop_delay.h"
 #include "service/cluster/supervisor/control_server.h"
 #include "service/cluster/supervisor/preflight.h"
 #include "service/cluster/supervisor/renewals.h"
@@ -109,16 +111,55 @@ class VoterProcess {
   std::jthread stop_;
 };
 
+// Asks the other machines whether this one may stop, and tells them how far it has got.
+class StopRequest {
+ public:
+  StopRequest(const MachineSetup& setup, SharedState& shared) : setup_(setup), shared_(shared) {}
+
+  void Receive(int signal) {
+    log::Info("the supervisor is stopping signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
+    const bool may_wait = signal == SIGTERM && !delay_.has_value();
+    delay_.emplace(setup_.self().name, may_wait ? setup_.config.cluster_stop_delay : Duration(),
+                   BootNow());
+    shared_.SetStopping(delay_->stopping());
+  }
+
+  bool is_received() const { return delay_.has_value(); }
+
+  bool MayStop() {
+    if (!delay_.has_value() || delay_->HasEnded(BootNow())) {
+      return delay_.has_value();
+    }
+    const Observation seen =
+        ControlClient(channels_).Survey(shared_.report(BootNow()).membership.machines);
+    const StopDelay::Step step = delay_->Plan(seen, BootNow());
+    shared_.SetStopping(delay_->stopping());
+    if (!step.reason.empty() && std::exchange(logged_, step.reason) != step.reason) {
+      log::Warning("this machine keeps serving for up to cluster.stop_delay, because {}", logged_);
+    }
+    return step.stops;
+  }
+
+ private:
+  const MachineSetup& setup_;
+  SharedState& shared_;
+  Channels channels_{setup_.node_files(), {}, setup_.config.cluster_round_trip > Duration::zero()};
+  std::optional<StopDelay> delay_;
+  std::string logged_;
+};
+
 // Returns whether the machine is to start again.
 Result<bool> RunUntilSignal(Supervisor& supervisor, ControlServer& control, VoterProcess& voter,
-                            const sigset_t& signals) {
+                            StopRequest& stop, const sigset_t& signals) {
   BootTime reloaded_at = BootNow();
   for (;;) {
     HF_RETURN_IF_ERROR(supervisor.FollowPauseLock());
     const int signal = sigtimedwait(&signals, nullptr, &kTick);
     control.RestoreRenewals();
     if (signal == SIGTERM || signal == SIGINT) {
-      log::Info("the supervisor is stopping signal={}", signal == SIGTERM ? "SIGTERM" : "SIGINT");
+      stop.Receive(signal);
+    }
+    if (stop.MayStop() || (signal == kRestartSignal && stop.is_received())) {
       voter.BeginStop();
       return false;
     }
@@ -152,7 +193,8 @@ Result<bool> RunMachine(const server::Config& config, const Launch& launch, Vote
   log::Info("the supervisor has started name={} etcd={} data_dir={}", setup.self().name,
             setup.etcd.program, config.data_dir);
   Supervisor supervisor(setup, launch, shared);
-  return RunUntilSignal(supervisor, *control, voter, signals);
+  StopRequest stop(setup, shared);
+  return RunUntilSignal(supervisor, *control, voter, stop, signals);
 }
 
 }  // namespace

@@ -1,0 +1,34 @@
+// Says what the secrets that the Helm chart generates should contain. Each function gets the
+// current secret, which is empty if there is none, and returns the same if nothing is due.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/base/time.h"
+#include "holdfast/result.h"
+#include "service/cluster/bootstrap/objects.h"
+
+namespace holdfast::cluster {
+
+// Apple's verifier refuses a server's certificate that is valid for more than 825 days.
+inline constexpr Duration kApiCertificateLife = std::chrono::hours(24 * 365);
+
+struct WantedCertificate {
+  std::string secret;
+  std::vector<std::string> names;
+  bool is_for_nodes = false;  // No client sees it, so it lasts as long as its CA.
+};
+
+// The CA and the key are created once. The certificate is issued again when its names change, and
+// that of the API also halfway through its life. A secret without the key of its CA is left alone.
+Result<KubernetesObject> PlanCertificate(KubernetesObject secret, const WantedCertificate& wanted,
+                                         WallTime now);
+
+// An identity that is added again does not get its old token back.
+KubernetesObject PlanTokens(KubernetesObject secret, const std::vector<std::string>& identities);
+
+// The chart of 0.3.0 rendered its secrets, and did not always leave a marker.
+bool IsFromOldChart(const KubernetesObject& secret);
+
+}  // namespace holdfast::cluster
