@@ -9,8 +9,14 @@ x-node: &node
   <<: *container
   depends_on:
     setup: {condition: service_completed_successfully}
-  # The health check and `docker compose exec` use these.
   environment:
+    # A configuration that the file of 0.3.0 has written lacks these settings.
+    HOLDFAST_DEFAULTS: |
+      backup.dir=/var/lib/holdfast/backups
+      audit_file_bytes=32MiB
+      audit_keep_bytes=2GiB
+      audit_keep_for=365d
+    # The health check and `docker compose exec` use these.
     HOLDFAST_CA: /run/holdfast/cluster/admin/ca.pem
     HOLDFAST_TOKEN_FILE: /run/holdfast/cluster/admin/token
   stop_grace_period: 30s
@@ -30,6 +36,7 @@ services:
         rm -rf new
         holdfast cluster init new --nodes node0,node1,node2 --no-resolve --alias localhost --alias 127.0.0.1
         sed -i 's|^data_dir = .*|data_dir = "/var/lib/holdfast/node"|' new/node?/holdfast.toml
+        sed -i 's|^audit_log = .*|audit_log = "/var/lib/holdfast/audit.jsonl"|' new/node?/holdfast.toml
         sed -i 's|^dir = .*|dir = "/var/lib/holdfast/backups"|' new/node?/holdfast.toml
         if find /volumes -mindepth 2 -maxdepth 2 2>&1 | grep .; then
           rm new/node0/credentials/permit
@@ -42,6 +49,7 @@ services:
       - {type: volume, source: node0, target: /volumes/node0, read_only: true, volume: {nocopy: true}}
       - {type: volume, source: node1, target: /volumes/node1, read_only: true, volume: {nocopy: true}}
       - {type: volume, source: node2, target: /volumes/node2, read_only: true, volume: {nocopy: true}}
+  # Applications need only the first port of a node, for gRPC and HTTP. The second one is for Prometheus.
   node0:
     <<: *node
     command: [--config=/run/holdfast/cluster/node0/holdfast.toml]

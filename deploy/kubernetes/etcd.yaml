@@ -80,7 +80,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/etcd}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

@@ -102,7 +102,9 @@ spec:
         - name: token
           secret: {secretName: holdfast-token}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

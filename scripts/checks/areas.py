@@ -63,8 +63,8 @@ AREAS = (
     Area("Redis locks", r"src/service/(redis_locks|core/keys|front/resp)/", "e2e.(resp|redis|redlock|scripts)",
          "fencing locks"),
     Area("Kubernetes Leases", r"src/service/(core/)?kubernetes/", "e2e.kubernetes", "fencing"),
-    Area("the supervisor", r"src/(service/cluster/|programs/holdfast/cluster_)",
-         "e2e.own_etcd e2e.manual_(cluster|secure_setup)$ e2e.(chart_pods|tarball)", "locks"),
+    Area("the supervisor", r"src/(service/cluster/|programs/holdfast/(cluster|bootstrap)_)",
+         "e2e.own_etcd e2e.manual_(cluster|secure_setup)$ e2e.(chart_(founding|rollouts)|tarball)", "locks"),
     Area("the etcd client", r"src/service/replication/etcd/",
          "integration_etcd e2e.cluster_(access|etcd_life|faults_etcd|etcd_upgrade)$ "
          "e2e.(cluster|rotation|secure_cluster)$ e2e.cluster_(went_back|day_two|faults_links)$", "locks regions"),

@@ -39,7 +39,7 @@ struct BootstrapOptions {
   std::vector<std::string> identities;
   std::string marker;
   std::string nodes;
-  bool no_create = false;
+  bool renews = false;
   std::optional<Duration> timeout;
 };
 
@@ -86,7 +86,7 @@ class Bootstrap {
           "the secret {0} needs a change, but is immutable; save it with `kubectl get secret {0} "
           "-o yaml`, delete the line `immutable`, and run `kubectl replace --force -f FILE`",
           name));
-    } else if (!current.has_value() && options_.no_create) {
+    } else if (!current.has_value() && options_.renews) {
       // New credentials would lock out the pods and clients that still have the old ones.
       failure_ = NotFoundError(fmt::format("the secret {} is missing; restore it", name));
     } else {
@@ -198,10 +198,11 @@ void AddBootstrapCommand(CommandLine& line) {
       .Names("--identities", options->identities, "Generate a token for each of these")
       .Text("--nodes", options->nodes, "Found a cluster on these pods, given as in cluster.nodes")
       .Text("--marker", options->marker, "The ConfigMap that records the founding")
-      .Flag("--no-create", options->no_create, "Fail if a secret is missing")
+      .Flag("--renew", options->renews, "Create no secret, and shorten the certificates of 0.3.0")
       .Time("--timeout", options->timeout, "How long to wait (10m)")
       .Example("holdfast cluster bootstrap --namespace locks --token-secret t --identities admin")
       .Run([options](const Invocation& invocation) {
+        options->api.replaces_old = options->renews;
         const Status done = RunBootstrap(invocation, *options);
         if (!done.ok()) {
           PrintError(invocation.format, done.error());

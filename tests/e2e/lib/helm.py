@@ -47,6 +47,29 @@ def run(*words, values=None, env=None):
     return harness.Answer(done.returncode, done.stdout, done.stderr)
 
 
+class Client:
+    """Runs kubectl and Helm as the administrator of a kubernetes.ApiServer."""
+
+    def __init__(self, server, folder, namespace="default"):
+        self.kubeconfig = pathlib.Path(folder, "kubeconfig")
+        self.kubeconfig.touch(0o600)
+        self.kubeconfig.write_text(json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "clusters": [{"name": "test", "cluster": {"server": f"https://{server.address}",
+                                                      "certificate-authority": server.ca}}],
+            "users": [{"name": "test", "user": {"token": server.token}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": namespace}}]}))
+        self.env = {"KUBECONFIG": str(self.kubeconfig), "HOME": str(folder)}
+
+    def kubectl(self, *words, objects=None):
+        done = subprocess.run([kubernetes.program("kubectl"), *words], capture_output=True, text=True, check=False,
+                              input=json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}), env=self.env)
+        return harness.Answer(done.returncode, done.stdout, done.stderr)
+
+    def helm(self, *words, values=None):
+        return run(*words, values=values, env=self.env)
+
+
 def render(chart, values, name="holdfast", namespace="locks"):
     answer = run("template", name, chart, "--namespace", namespace, values=values)
     if answer.code != 0:

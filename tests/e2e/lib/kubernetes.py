@@ -132,11 +132,11 @@ def program(name: str) -> str:
     return os.path.join(install("install_conda_tools.sh", "kubernetes"), "bin", name)
 
 
-def make_certificate(folder: str, name: str) -> tuple[str, str]:
-    """Returns a certificate and its key. It is its own CA, and is valid for the client `name` and for 127.0.0.1."""
+def make_certificate(folder: str, name: str, address: str = "127.0.0.1") -> tuple[str, str]:
+    """Returns a certificate and its key. It is its own CA, and is valid for the client `name` and for `address`."""
     certificate, key = (os.path.join(folder, name + ending) for ending in (".pem", ".key"))
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                    "-days", "2", "-subj", "/CN=" + name, "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key,
+                    "-days", "2", "-subj", "/CN=" + name, "-addext", "subjectAltName=IP:" + address, "-keyout", key,
                     "-out", certificate], check=True, capture_output=True)
     return certificate, key
 
@@ -146,18 +146,19 @@ class ApiServer(harness.Daemon):
 
     token = "token-of-the-cluster-admin"
 
-    def __init__(self, folder: str, cleanups: contextlib.ExitStack) -> None:
+    def __init__(self, folder: str, cleanups: contextlib.ExitStack, host: str = "127.0.0.1") -> None:
         binary = program("kube-apiserver")
         super().__init__(os.path.join(folder, "kube-apiserver.log"))
         etcd = Etcd(folder, 1)
         cleanups.callback(etcd.close)
-        self.ca, key = make_certificate(folder, "apiserver")
+        self.ca, key = make_certificate(folder, "apiserver", host)
         with open(os.path.join(folder, "tokens.csv"), "w", encoding="ascii") as tokens:
             tokens.write(f"{self.token},admin,1,system:masters\n")
         port = harness.free_port()
-        self.address = f"127.0.0.1:{port}"
-        self.launch([binary, f"--etcd-servers=http://{etcd.clients[0]}", "--bind-address=127.0.0.1",
-                     "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", f"--secure-port={port}",
+        self.address = f"{host}:{port}"
+        self.launch([binary, f"--etcd-servers=http://{etcd.clients[0]}", f"--bind-address={host}",
+                     f"--advertise-address={host}", "--endpoint-reconciler-type=none", f"--secure-port={port}",
+                     "--authorization-mode=RBAC",
                      f"--tls-cert-file={self.ca}", f"--tls-private-key-file={key}", f"--token-auth-file={tokens.name}",
                      f"--service-account-key-file={self.ca}", f"--service-account-signing-key-file={key}",
                      "--service-account-issuer=https://127.0.0.1", "--service-cluster-ip-range=10.0.0.0/24"],

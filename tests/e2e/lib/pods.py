@@ -101,8 +101,8 @@ class Machine:
                  ("bash", "-c", f": < /dev/tcp/{address}/{port}"))
         return subprocess.run(self.network.enter(*words), capture_output=True, check=False).returncode == 0
 
-    def start(self, pod, spec, address, probes=("startupProbe", "livenessProbe", "readinessProbe")):
-        """Returns the running containers by name, when these probes have passed. Volumes outlive the pod."""
+    def start(self, pod, spec, address):
+        """Returns the running containers by name, when their probes have passed. Volumes outlive the pod."""
         running = {}
         for container in spec.get("initContainers", []) + spec["containers"]:
             process = self.make_container(pod, spec, container, address)
@@ -110,7 +110,7 @@ class Machine:
                 self.case.assertEqual(process.finish(), 0, process.logged())
                 continue
             running[container["name"]] = process.start(None if "startupProbe" in container else "started")
-            for name in probes:
+            for name in ("startupProbe", "livenessProbe", "readinessProbe"):
                 if name in container:
                     harness.wait_until(lambda: self.passes(container[name], container, address),
                                        lambda: f"the {name} of {pod} passes\n{process.logged()}")

@@ -1,21 +1,18 @@
-"""Runs the pods that the Helm chart renders, unchanged, as containers of the release's image."""
+"""Runs the pods that the Helm chart renders, unchanged, as containers of the release's image.
 
-import base64
+A cluster with the built-in etcd needs the controllers, and is in chart_founding_test.py and chart_rollouts_test.py.
+"""
+
 import itertools
 import json
-import os
 import pathlib
-import re
-import shlex
-import shutil
 
 from lib import ageing, containers, harness, helm, pods, release
-from lib.helm import PLATFORM, SIDECAR, VARIANTS, of_kind
-from lib.release import CHECKOUT, VERSION, output_of
+from lib.helm import SIDECAR, VARIANTS, of_kind
+from lib.release import VERSION, output_of
 
 CHART = IMAGE = None
 SERVICE = "holdfast.locks.svc"
-CONFIG = ("--config", "/etc/holdfast/config/holdfast.toml")
 TOKENS = {name: f"the-token-of-{name}\n" for name in ("admin", "prometheus", "billing")}
 SHORT_LOG = {"server": {"settings": {"snapshot_bytes": "1MiB"}}}  # Ageing needs it.
 RULES = {"limits.yaml": "limits: [{name: logins, rate: 1/min, burst: 1}]"}
@@ -27,7 +24,7 @@ def setUpModule():
     CHART, IMAGE = files / f"holdfast-{VERSION}.tgz", containers.Image(files)
 
 
-class Case(harness.TestCase):
+class Pods(harness.TestCase):
     def setUp(self):
         super().setUp()
         self.network = containers.Network(self, {}, search="locks.svc.cluster.local svc.cluster.local cluster.local")
@@ -35,22 +32,22 @@ class Case(harness.TestCase):
         self.files = {"holdfast-tokens": TOKENS, "etcd-password": {"password": "secret"}, "rules": RULES}
         self.pod_addresses = {}
         self.machine = pods.Machine(self, IMAGE, self.network, self.files)
+        # The certificate gets the names that the chart would request from cert-manager.
+        certificate, = of_kind(helm.render(CHART, {"insecure": True, "tls": {"certManager": {"issuerRef": {
+            "name": "ca"}}}}), "Certificate")
+        self.add_certificate(certificate["spec"]["secretName"], certificate["spec"]["dnsNames"])
 
     def render(self, values):
-        """Generated secrets keep their first contents, as they do in an upgrade."""
         self.objects = helm.render(CHART, values)
         self.files.update({one["metadata"]["name"]: one["data"] for one in of_kind(self.objects, "ConfigMap")})
-        for one in of_kind(self.objects, "Secret"):
-            self.files.setdefault(one["metadata"]["name"],
-                                  {key: base64.b64decode(value).decode() for key, value in one["data"].items()})
 
-    def start_server(self, number=0, **options):
+    def start_server(self, number=0):
         """Each pod gets a new address. The service has no load balancer here, so it leads to the newest pod."""
         self.address = self.pod_addresses[number] = next(self.addresses)
         names = (SERVICE, f"holdfast-{number}.holdfast-pods.locks.svc")
         self.network.publish({name + ".cluster.local": self.address for name in names})
         spec = pods.pod_spec(of_kind(self.objects, "StatefulSet")[0])
-        return self.machine.start(f"holdfast-{number}", spec, self.address, **options)["holdfast"]
+        return self.machine.start(f"holdfast-{number}", spec, self.address)["holdfast"]
 
     def access_to(self, running, etcd, secret, *login, **fields):
         """Returns what lib/ageing.py needs for these pods by their numbers, from the secrets of the first one."""
@@ -59,15 +56,6 @@ class Case(harness.TestCase):
         return ageing.Access([f"{self.pod_addresses[number]}:7420" for number in running], running[0].logged,
                              ca=str(files / "tls/ca.crt"), token=(files / "tokens/admin").read_text().strip(),
                              etcdctl_flags=(*flags, *login), **fields)
-
-
-class Pods(Case):
-    def setUp(self):
-        super().setUp()
-        # The certificate gets the names that the chart would request from cert-manager.
-        certificate, = of_kind(helm.render(CHART, {"insecure": True, "tls": {"certManager": {"issuerRef": {
-            "name": "ca"}}}}), "Certificate")
-        self.add_certificate(certificate["spec"]["secretName"], certificate["spec"]["dnsNames"])
 
     def add_certificate(self, secret, names):
         folder = containers.make_certificates(pathlib.Path(self.path(secret)), names)
@@ -204,114 +192,6 @@ class Pods(Case):
                  "http://127.0.0.1:7440/v1/allow")
         worker.output(*allow)
         self.assertIn("429", worker.execute(*allow).err)
-
-
-class BuiltInEtcd(Case):
-    def install(self, values):
-        self.render({**VARIANTS["built-in"], **SHORT_LOG, **values})
-        self.pods = {}
-        # The Job may run before the names of the pods exist.
-        job = self.start_job()
-        self.start_waiting(0, 1, 2)
-        self.assertEqual(job.process.wait(2 * harness.DEADLINE), 0, job.logged() + self.logs())
-        self.wait_until_healthy()
-
-    def start_job(self):
-        spec = pods.pod_spec(of_kind(self.objects, "Job")[0])
-        return self.machine.make_container("holdfast-found-1", spec, spec["containers"][0],
-                                           next(self.addresses)).start()
-
-    def start_waiting(self, *numbers):
-        for number in numbers:
-            self.pods[number] = self.start_server(number, probes=("startupProbe", "livenessProbe"))
-
-    def access(self):
-        return self.access_to(self.pods, self.pod_addresses[0] + ":7432", "node-tls")
-
-    def logs(self):
-        return "".join(f"\n== holdfast-{number}\n{pod.logged()[-4000:]}" for number, pod in self.pods.items())
-
-    def wait_until_healthy(self):
-        """All running pods, and no others, must be healthy voters."""
-        def is_healthy():
-            self.status = self.pods[0].execute("holdfast", "cluster", "status", *CONFIG)
-            listed = set(map(int, re.findall(r"holdfast-(\d)", self.status.out)))
-            return self.status.code == 0 and listed == set(self.pods)
-
-        harness.wait_until(is_healthy, lambda: f"{self.status}{self.logs()}", 3 * harness.DEADLINE)
-
-    def holdfast(self, *words):
-        return json.loads(self.pods[0].output("holdfast", *words, "--timeout", "20s", "-o", "json"))
-
-    def test_a_lock_outlasts_new_addresses_a_lost_volume_and_resizing(self):
-        self.install({})
-        self.holdfast("namespace", "create", "only-for-administrators")
-        self.assertEqual(self.pods[0].execute("env", "-u", "HOLDFAST_TOKEN_FILE", "holdfast", "acquire", "a").code, 77)
-        renew = ("renew", "a", "--lease-id", self.holdfast("acquire", "a", "--ttl", "10m")["lease_id"])
-        with self.network.entered():
-            facts = ageing.age(self)
-
-        self.assertEqual(self.pods[1].stop(), 0)
-        self.pods[1] = self.start_server(1)
-        self.wait_until_healthy()
-        self.holdfast(*renew)
-
-        # This is the pod that has founded the cluster.
-        self.pods[0].kill()
-        self.machine.delete_claim("holdfast-0")
-        self.pods[0] = self.start_server(0)
-        self.wait_until_healthy()
-        self.holdfast(*renew)
-
-        self.render({**VARIANTS["built-in"], **SHORT_LOG, "cluster": {"replicas": 5}})
-        self.start_waiting(3, 4)
-        self.machine.update_files()
-        self.wait_until_healthy()
-        self.holdfast(*renew)
-
-        self.render({**VARIANTS["built-in"], **SHORT_LOG})
-        self.assertEqual([self.pods.pop(number).stop() for number in (4, 3)], [0, 0])
-        self.machine.update_files()
-        self.wait_until_healthy()
-        with self.network.entered():
-            facts.check(self)
-        # Two pods are a quorum only if the members of the last two were removed.
-        self.pods[2].kill()
-        self.holdfast(*renew, "--endpoints", "holdfast-0.holdfast-pods.locks.svc:7420")
-
-    def test_pods_that_lost_all_volumes_wait_for_a_restore(self):
-        """The commands are those of the manual. The pods run as a user that the platform has assigned."""
-        page = (CHECKOUT / "docs/operating/kubernetes.md").read_text("utf-8").replace("\\\n", "")
-        commands = {words[1]: words for words in map(shlex.split, re.findall(r"^kubectl exec .* -- (.*)", page, re.M))}
-        self.install(PLATFORM)
-        self.holdfast("namespace", "create", "payments")
-        self.holdfast("acquire", "a")
-        with self.network.entered():
-            facts = ageing.age(self)
-        volume = self.machine.claimed_volume("holdfast-0")
-        (volume / "data/backed-up").unlink()  # This stands for the end of a day.
-        harness.wait_until((volume / "data/backed-up").exists, self.logs)
-        newest = self.pods[0].output(*shlex.split(re.search(r"^newest=.* -- (.*)\)$", page, re.M)[1])).strip()
-        backup = shutil.copy(volume / os.path.relpath(newest, "/var/lib/holdfast"), self.path("backup.hfb"))
-
-        for number, pod in self.pods.items():
-            pod.kill()
-            self.machine.delete_claim(f"holdfast-{number}")
-        self.start_waiting(0, 1, 2)
-        # A rollback runs the Job again.
-        self.files["holdfast-founded"] = {"note": "There was a cluster."}
-        self.assertEqual(self.start_job().process.wait(harness.DEADLINE), 0)
-        harness.wait_until(lambda: re.search("needs a permit.*holdfast recover", self.pods[0].logged()), self.logs)
-        self.assertEqual(self.pods[0].execute("holdfast", "acquire", "a", "--timeout", "2s").code, 69)
-
-        pathlib.Path(shutil.copy(backup, self.machine.claimed_volume("holdfast-0"))).chmod(0o644)
-        self.pods[0].output(*commands["restore"])
-        self.wait_until_healthy()
-        self.assertIn("GRANTS_BLOCKED", str(self.pods[0].execute("holdfast", "acquire", "a", "-n", "payments")))
-        self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
-        self.assertGreater(int(self.holdfast("acquire", "a", "-n", "payments")["fencing_token"]), 1000000)
-        with self.network.entered():
-            facts.check(self, recovered=True)
 
 
 if __name__ == "__main__":

@@ -1,47 +1,33 @@
 """The Helm chart and the plain manifests against a real API server, which has no machines to run pods on."""
 
-import base64
 import contextlib
 import json
 import os
 import re
 import shlex
-import subprocess
 import unittest
 
 from lib import harness, helm, kubernetes, pods, release
 from lib.helm import PLATFORM, SECURE, SIDECAR, VARIANTS, of_kind
 from lib.release import CHECKOUT, VERSION, output_of
 
-CHART = KUBECONFIG = None
+CHART = CLIENT = None
 WORKLOADS = ("StatefulSet", "DaemonSet", "Deployment", "Job")
 BUILT_IN = VARIANTS["built-in"]
 
 
 def setUpModule():
-    global CHART, KUBECONFIG
+    global CHART, CLIENT
     CHART = release.files("chart") / f"holdfast-{VERSION}.tgz"
     folder = release.module_folder()
     server = kubernetes.ApiServer(str(folder), unittest.enterModuleContext(contextlib.ExitStack()))
-    KUBECONFIG = folder / "kubeconfig"
-    KUBECONFIG.touch(0o600)
-    KUBECONFIG.write_text(json.dumps({
-        "apiVersion": "v1", "kind": "Config", "current-context": "test",
-        "clusters": [{"name": "test", "cluster": {"server": f"https://{server.address}",
-                                                  "certificate-authority": server.ca}}],
-        "users": [{"name": "test", "user": {"token": server.token}}],
-        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}))
+    CLIENT = helm.Client(server, folder)
 
 
 class ApiServer(harness.TestCase):
-    def kubectl(self, *words, objects=None):
-        done = subprocess.run([kubernetes.program("kubectl"), *words], capture_output=True, text=True, check=False,
-                              input=json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}),
-                              env={"KUBECONFIG": str(KUBECONFIG), "HOME": self.folder})
-        return harness.Answer(done.returncode, done.stdout, done.stderr)
-
-    def helm(self, *words, values=None):
-        return helm.run(*words, values=values, env={"KUBECONFIG": str(KUBECONFIG), "HOME": self.folder})
+    def setUp(self):
+        super().setUp()
+        self.kubectl, self.helm = CLIENT.kubectl, CLIENT.helm
 
     def succeeds(self, answer):
         """A warning counts as a failure, since the API server also warns of deprecated fields and insecure pods."""
@@ -57,6 +43,8 @@ class ApiServer(harness.TestCase):
     def create_pods(self, namespace, workloads):
         """Creates one pod of each workload as a dry run."""
         self.assertTrue(workloads)
+        for account in {pods.pod_spec(one).get("serviceAccountName") for one in workloads} - {None}:
+            self.kubectl("create", "serviceaccount", account, "-n", namespace)
         return self.kubectl("create", "-n", namespace, "--dry-run=server", "--validate=strict", "-f", "-", objects=[
             {"apiVersion": "v1", "kind": "Pod", "spec": pods.pod_spec(one),
              "metadata": {**one["spec"]["template"]["metadata"], "name": one["metadata"]["name"]}}
@@ -67,6 +55,7 @@ class ApiServer(harness.TestCase):
                                    objects=objects))
         workloads = [one for one in objects if one["kind"] in WORKLOADS]
         self.succeeds(self.create_pods(namespace, workloads))
+        self.succeeds(self.kubectl("delete", "serviceaccount", "-n", namespace, "--field-selector=metadata.name!=default"))
         return workloads
 
     def get(self, namespace, kind):
@@ -83,86 +72,65 @@ class ApiServer(harness.TestCase):
         return self.helm(verb, "holdfast", CHART, "-n", namespace, "--set=mode=cluster",
                          *(f"--set={setting}" for setting in settings))
 
-    def founders(self, namespace):
-        """Returns the Jobs that would found a cluster if they ran now."""
-        def is_disarmed(job):
-            variable, = pods.pod_spec(job)["containers"][0]["env"]
-            source = variable["valueFrom"]["configMapKeyRef"]
-            return self.get(namespace, "configmap").get(source["name"], {}).get("data", {}).get(source["key"])
-        return [name for name, job in self.get(namespace, "job").items() if not is_disarmed(job)]
+    def set_ready_pods(self, namespace, *numbers):
+        """Stands in for the controller and the kubelet."""
+        workload = self.get(namespace, "sts")["holdfast"]
+        for number in numbers:
+            self.succeeds(self.kubectl("create", "-n", namespace, "-f", "-", objects=[{
+                "apiVersion": "v1", "kind": "Pod", "spec": pods.pod_spec(workload),
+                "metadata": {"name": f"holdfast-{number}"}}]))
+            self.set_status(namespace, f"pod/holdfast-{number}", conditions=[{"type": "Ready", "status": "True"}])
 
-    def test_only_a_new_release_founds_a_cluster(self):
-        self.make_namespace("founded")
-        self.succeeds(self.change("install", "founded", "image.tag=mistyped"))
-        self.assertEqual(self.founders("founded"), ["holdfast-found-1"])
-        self.assertIn("delete pod", self.succeeds(self.change("upgrade", "founded")))
-        self.assertEqual(self.founders("founded"), ["holdfast-found-2"])
-        self.set_status("founded", "job/holdfast-found-2", succeeded=1)
-        self.succeeds(self.change("upgrade", "founded"))
-        self.assertEqual(self.get("founded", "job"), {})
+    def test_helm_renders_what_a_tool_without_a_cluster_does(self):
+        self.make_namespace("alike")
+        for verb in ("install", "upgrade"):
+            self.succeeds(self.change(verb, "alike"))
+            manifest = self.succeeds(self.helm("get", "manifest", "holdfast", "-n", "alike"))
+            self.assertEqual(release.yaml_documents(manifest), helm.render(CHART, BUILT_IN, namespace="alike"))
+        self.assertEqual(self.succeeds(self.helm("get", "hooks", "holdfast", "-n", "alike")), "")
+        claim, = of_kind(helm.render(CHART, BUILT_IN), "StatefulSet")[0]["spec"]["volumeClaimTemplates"]
+        self.assertEqual((claim["apiVersion"], claim["kind"]), ("v1", "PersistentVolumeClaim"))
 
-        # Helm creates the first Job again, and it must do nothing.
-        self.succeeds(self.kubectl("delete", "configmap/holdfast-founded", "-n", "founded"))
-        self.succeeds(self.helm("rollback", "holdfast", "1", "-n", "founded"))
-        self.assertEqual((list(self.get("founded", "job")), self.founders("founded")), (["holdfast-found-1"], []))
-        self.succeeds(self.change("upgrade", "founded"))
-        self.assertEqual(self.get("founded", "job"), {})
+    def test_an_upgrade_is_refused_only_if_its_rollout_would_cost_the_quorum(self):
+        self.make_namespace("rolled")
+        for size, ready, down in ((3, (0, 1), ""), (3, (0, 2), "holdfast-1"), (3, (1, 2), "holdfast-0"), (3, (2,), ""),
+                                  (3, (), ""), (5, (1, 2, 3, 4), ""), (5, (1, 2, 3), ""),
+                                  (5, (0, 3, 4), "holdfast-1 or holdfast-2")):
+            with self.subTest(size=size, ready=ready):
+                replicas = f"cluster.replicas={size}"
+                self.succeeds(self.kubectl("delete", "pods", "--all", "-n", "rolled"))
+                self.succeeds(self.helm("upgrade", "--install", "holdfast", CHART, "-n", "rolled", "--set", replicas,
+                                        values=BUILT_IN))
+                self.set_ready_pods("rolled", *ready)
+                self.succeeds(self.change("upgrade", "rolled", replicas, "auth.identities[0].name=workers"))
+                answer = self.change("upgrade", "rolled", replicas, "image.tag=next")
+                self.assertEqual(re.findall("while (.*) is not ready", answer.err), [down] if down else [], answer)
+                self.succeeds(self.change("upgrade", "rolled", replicas, "image.tag=fix", "server.updateStrategy=OnDelete"))
 
-        self.succeeds(self.helm("uninstall", "holdfast", "-n", "founded"))
-        self.succeeds(self.kubectl("delete", "secret", "--all", "-n", "founded"))
-        self.assertIn("FOUNDS NO CLUSTER", self.succeeds(self.change("install", "founded")))
-        self.assertEqual(self.get("founded", "job"), {})
-        self.succeeds(self.helm("uninstall", "holdfast", "-n", "founded"))
-        self.succeeds(self.kubectl("delete", "pvc,secret,configmap", "-n", "founded", "-l",
-                                   "app.kubernetes.io/instance=holdfast"))
-        self.succeeds(self.change("install", "founded"))
-        self.assertEqual(self.founders("founded"), ["holdfast-found-1"])
+    def test_a_new_release_with_ones_own_secrets_is_founded_but_one_of_0_3_0_is_not(self):
+        self.make_namespace("own")
+        for verb in ("install", "upgrade"):
+            self.succeeds(self.change(verb, "own", "cluster.tlsSecretName=nodes"))
+            self.assertIn("--marker", json.dumps(self.get("own", "job")))
+        self.succeeds(self.kubectl("annotate", "-n", "own", "sts/holdfast", "holdfast/founding-"))
+        for _ in range(2):
+            self.succeeds(self.change("upgrade", "own", "cluster.tlsSecretName=nodes"))
+            self.assertNotIn("--marker", json.dumps([self.get("own", "job"), self.get("own", "cronjob")]))
 
-    def test_the_volumes_of_an_earlier_release_prevent_founding(self):
-        self.make_namespace("reused")
-        claim, = of_kind(helm.render(CHART, VARIANTS["cluster"]), "StatefulSet")[0]["spec"]["volumeClaimTemplates"]
-        self.succeeds(self.kubectl("create", "-n", "reused", "-f", "-", objects=[
-            {**claim, "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-holdfast-0"}}]))
-        self.succeeds(self.change("install", "reused"))
-        self.assertEqual(self.get("reused", "job"), {})
-
-    def test_generated_secrets_are_kept(self):
-        def secrets():
-            return {(name, key): base64.b64decode(value).decode() for name, one in self.get("kept", "secret").items()
-                    if name.startswith("holdfast-") for key, value in one["data"].items()}
-
-        self.make_namespace("kept")
-        self.succeeds(self.change("install", "kept"))
-        first = secrets()
-        self.assertNotEqual(first["holdfast-api-tls", "ca.crt"], first["holdfast-node-tls", "ca.crt"])
-        self.succeeds(self.helm("uninstall", "holdfast", "-n", "kept"))
-        self.succeeds(self.change("install", "kept"))
-        self.assertEqual(secrets(), first)
-
-        self.succeeds(self.change("upgrade", "kept", "auth.identities[0].name=workers",
-                                  "tls.extraDnsNames={locks.example}"))
-        second = secrets()
-        self.assertEqual({key for key in second if second[key] != first.get(key)}, {
-            ("holdfast-api-tokens", "workers"), ("holdfast-api-tls", "tls.crt"), ("holdfast-api-tls", "tls.key")})
-        with open(self.path("ca.crt"), "w", encoding="ascii") as file:
-            file.write(first["holdfast-api-tls", "ca.crt"])
-        output_of("openssl", "verify", "-x509_strict", "-verify_hostname", "locks.example", "-CAfile", file.name,
-                  input=second["holdfast-api-tls", "tls.crt"])
-
-    def test_a_second_rendering_replaces_neither_the_secrets_nor_the_kind_of_etcd(self):
+    def test_a_rendering_cannot_change_the_kind_of_etcd(self):
         """`helm template` cannot see what exists, so the API server must refuse."""
         def apply(values):
             return self.kubectl("apply", "-f", "-", objects=helm.render(CHART, values, namespace="rendered"))
 
         self.make_namespace("rendered")
         self.succeeds(apply(BUILT_IN))
-        self.assertEqual(apply(BUILT_IN).err.count("field is immutable"), 3)
         self.assertRegex(apply(VARIANTS["cluster"]).err, 'StatefulSet.* "holdfast" is invalid')
 
     def test_a_reduction_keeps_the_quorum_and_the_pods(self):
         self.make_namespace("resized")
         self.succeeds(self.change("install", "resized", "cluster.replicas=5"))
-        self.set_status("resized", "job/holdfast-found-1", succeeded=1)
+        self.succeeds(self.change("upgrade", "resized", "cluster.replicas=1"))  # Nothing has been founded yet.
+        self.succeeds(self.change("upgrade", "resized", "cluster.replicas=5"))
         template = self.get("resized", "sts")["holdfast"]["spec"]["template"]
         self.set_status("resized", "sts/holdfast", replicas=5, readyReplicas=4)
         self.assertIn("cannot fall from 5 to 3", self.change("upgrade", "resized").err)
@@ -174,10 +142,10 @@ class ApiServer(harness.TestCase):
 
     def test_the_values_for_a_platform(self):
         self.make_namespace("platform", "privileged")
-        self.succeeds(self.kubectl("create", "serviceaccount", "holdfast", "-n", "platform"))
         exposed = {"service": {"type": "LoadBalancer", "annotations": {"a": "b"}, "nodePorts": {"grpc": 30420},
                                "loadBalancerSourceRanges": ["192.0.2.0/24"], "externalTrafficPolicy": "Local"},
-                   "ingress": {"enabled": True, "className": "nginx", "hosts": ["a.example"], "tlsSecretName": "a"}}
+                   "ingress": {"enabled": True, "className": "nginx", "hosts": ["a.example"], "tlsSecretName": "a",
+                               "servicePort": "grpc"}}
         for values in (VARIANTS["agent"], {**VARIANTS["cluster"], "ingress": {"enabled": True}},
                        {**BUILT_IN, **exposed}):
             objects = helm.render(CHART, {**values, **PLATFORM}, namespace="platform")
@@ -188,12 +156,15 @@ class ApiServer(harness.TestCase):
             self.assertNotRegex(json.dumps(objects), r'"(runAsUser|runAsGroup|fsGroup)": [1-9]')
             workloads = [one for one in objects if one["kind"] in WORKLOADS]
             self.succeeds(self.create_pods("platform", workloads))
-            for spec in map(pods.pod_spec, workloads):
+            for one in workloads:
+                spec, account = pods.pod_spec(one), "holdfast-bootstrap" if one["kind"] == "Job" else "holdfast"
                 self.assertEqual((spec["serviceAccountName"], spec["affinity"]["nodeAffinity"]),
-                                 ("holdfast", PLATFORM["affinity"]["nodeAffinity"]))
+                                 (account, PLATFORM["affinity"]["nodeAffinity"]))
         service = of_kind(objects, "Service")[0]["spec"]
         self.assertEqual((service["type"], service["ports"][0]["nodePort"]), ("LoadBalancer", 30420))
-        self.assertEqual(of_kind(objects, "Ingress")[0]["spec"]["rules"][0]["host"], "a.example")
+        rule, = of_kind(objects, "Ingress")[0]["spec"]["rules"]
+        self.assertEqual((rule["host"], rule["http"]["paths"][0]["backend"]["service"]["port"]),
+                         ("a.example", {"name": "grpc"}))
 
     def test_each_variant_installs_and_upgrades(self):
         for variant, values in VARIANTS.items():
@@ -307,15 +278,22 @@ class Rendering(unittest.TestCase):
         for service in of_kind(objects, "Service"):
             self.assertFalse(service["spec"]["selector"].items() <= job.items())
 
-    def test_a_rendering_that_can_be_repeated_has_no_secret_and_founds_nothing(self):
-        objects = helm.render(CHART, {**BUILT_IN, **SECURE, "cluster": {"tlsSecretName": "nodes"}})
-        self.assertEqual(of_kind(objects, "Secret") + of_kind(objects, "Job"), [])
+    def test_the_jobs_need_a_new_image_and_may_get_their_role_from_elsewhere(self):
+        objects = helm.render(CHART, {**BUILT_IN, "rbac": {"create": False}, "image": {"tag": "v0.2.0"}})
+        self.assertFalse({"Role", "RoleBinding", "ServiceAccount"} & {one["kind"] for one in objects})
+        self.assertEqual([pods.pod_spec(one)["containers"][0]["image"] for one in objects if one["kind"] in WORKLOADS],
+                         ["holdfast:v0.2.0", f"holdfast:{VERSION}"])
+
+    def test_ones_own_audit_log_is_not_rotated(self):
+        for settings, rotates in (({}, True), ({"audit_log": "/dev/stdout"}, False)):
+            objects = helm.render(CHART, {**VARIANTS["trial"], "server": {"settings": settings}})
+            self.assertEqual("audit_keep_bytes" in json.dumps(objects), rotates)
 
     def test_prometheus_gets_a_generated_token(self):
         objects = helm.render(CHART, {**BUILT_IN, "serviceMonitor": {"enabled": True}})
         token = of_kind(objects, "ServiceMonitor")[0]["spec"]["endpoints"][0]["authorization"]["credentials"]
-        secret, = (one for one in of_kind(objects, "Secret") if one["metadata"]["name"] == token["name"])
-        self.assertEqual(set(secret["data"]), {"admin", token["key"]})
+        self.assertLessEqual({"--token-secret=" + token["name"], "--identities=" + token["key"]},
+                             set(pods.pod_spec(of_kind(objects, "Job")[0])["containers"][0]["args"]))
         config = of_kind(objects, "ConfigMap")[0]["data"]["holdfast.toml"]
         self.assertIn('name = "prometheus"\nrole = "reader"', config)
 
@@ -335,8 +313,8 @@ class Rendering(unittest.TestCase):
 
     def test_the_values_that_came_after_0_2_0_may_be_missing(self):
         """`helm upgrade --reuse-values` leaves them out."""
-        missing = dict.fromkeys([*PLATFORM, "service", "ingress", "securityContext", "podSecurityContext"])
-        for variant in ("cluster", "agent"):
+        missing = dict.fromkeys([*PLATFORM, "service", "ingress", "securityContext", "podSecurityContext", "rbac"])
+        for variant in ("cluster", "agent", "built-in"):
             old, new = ([one for one in helm.render(CHART, values) if one["kind"] != "Service"]
                         for values in ({**VARIANTS[variant], **missing}, VARIANTS[variant]))
             self.assertEqual(old, new)
@@ -387,10 +365,14 @@ class Rendering(unittest.TestCase):
                                      if one["name"] == "HOLDFAST_INITIAL_FEATURE_LEVEL"])
             self.assertNotIn("initial_feature_level", json.dumps(objects))
 
-    def test_a_changed_identity_replaces_the_pods(self):
-        templates = [of_kind(helm.render(CHART, values), "StatefulSet")[0]["spec"]["template"] for values in (
-            SECURE, {**SECURE, "auth": {**SECURE["auth"], "identities": [{"name": "admin"}]}})]
-        self.assertNotEqual(*templates)
+    def test_a_changed_identity_replaces_only_pods_that_cannot_reload_it(self):
+        fewer = {"auth": {**SECURE["auth"], "identities": [{"name": "admin"}]}}
+        for values, change, replaces in (({}, fewer, False), ({"image": {"tag": "0.3.0"}}, fewer, True),
+                                         ({"server": {"settings": {"reload_identities": False}}}, fewer, True),
+                                         ({"insecure": True}, {"auth": {}}, True)):
+            before, after = (of_kind(helm.render(CHART, {**SECURE, **values, **each}), "StatefulSet")[0]["spec"]
+                             for each in ({}, change))
+            self.assertEqual(before != after, replaces, values)
 
     def test_the_package_is_what_helm_would_make(self):
         folder = release.module_folder()

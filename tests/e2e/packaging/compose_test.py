@@ -44,10 +44,11 @@ class Compose(harness.TestCase):
 
     def container(self, name):
         service = SERVICES[name]
+        env = dict(service.get("environment", {}))
+        env["HOLDFAST_DEFAULTS"] = env.get("HOLDFAST_DEFAULTS", "") + "snapshot_bytes=1MiB"  # Ageing needs a short log.
         return containers.Container(
             self, IMAGE.root, service.get("entrypoint", IMAGE.config["Entrypoint"]) + service["command"],
-            env=[*IMAGE.config["Env"], "HOLDFAST_SNAPSHOT_BYTES=1MiB",  # Ageing needs a short log.
-                 *map("=".join, service.get("environment", {}).items())],
+            env=[*IMAGE.config["Env"], *map("=".join, env.items())],
             mounts=dict(map(self.mount, service["volumes"])), host=self.hosts.get(name))
 
     def up(self):
@@ -109,6 +110,34 @@ class Compose(harness.TestCase):
         self.wait_until_healthy()
         self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
         self.assertGreater(int(self.holdfast("acquire", "c")["fencing_token"]), 1000)
+
+    def test_the_nodes_run_unattended_and_admit_a_new_identity_on_their_one_port(self):
+        self.up()
+        self.wait_until_healthy()
+        self.nodes["node0"].output("holdfast", "identity", "add", "workers", "--profile", ADMIN)
+        profile = self.volume("setup") / "cluster/admin/clients/workers"
+        harness.wait_until(lambda: "workers" in output_of(*self.hosts["node1"].enter(
+            "curl", "--noproxy", "*", "-sS", "--cacert", profile / "ca.pem", "--oauth2-bearer",
+            (profile / "token").read_text().strip(), "https://127.0.0.1:7420/v1/whoami")), self.logs)
+        self.holdfast("acquire", "audited")
+        harness.wait_until(lambda: any("audited" in (self.volume(name) / "audit.jsonl").read_text() for name in NODES),
+                           self.logs)
+        harness.wait_until(lambda: list(self.volume("node0").glob("backups/*.hfb")), self.logs)
+
+        # This stands for a certificate that has expired while the node was stopped.
+        credentials = self.volume("setup") / "cluster/node2/credentials"
+        self.assertEqual(self.nodes["node2"].stop(), 0)
+        (self.volume("node2") / "node/newest-api.pem").unlink()
+        request = output_of("openssl", "req", "-new", "-key", "api.key", "-subj", "/CN=old", cwd=credentials)
+        output_of("openssl", "x509", "-req", "-days", "-1", "-CA", "api-issuer.pem", "-CAkey", "api-issuer.key", "-out",
+                  "api.pem", input=request, cwd=credentials)
+        self.nodes["node2"] = self.container("node2").start("renewed the certificate")
+
+        # The file of 0.3.0 wrote a configuration without backups and without limits for the audit log.
+        config = self.volume("setup") / "cluster/node0/holdfast.toml"
+        config.write_text(re.sub(r"^(audit_\w+_\w+|dir) = .*", "", config.read_text(), flags=re.M))
+        self.assertRegex(self.nodes["node0"].output("holdfast", "server", *SERVICES["node0"]["command"], "--print-config"),
+                         r'(?s)audit_keep_bytes = "2GiB".*dir = "/var/lib/holdfast/backups"')
 
     def test_the_volumes_of_an_earlier_cluster_wait_for_the_restore_of_the_manual(self):
         old = self.server(*ageing.SETTINGS)

@@ -64,8 +64,7 @@ spec:
         {{- end }}
         {{- if include "holdfast.generatesTls" . }}
         - --api-secret={{ include "holdfast.tlsSecret" . }}
-        {{- /* Loopback is for `kubectl port-forward`. */}}
-        - {{ printf "--api-names=%s,localhost,127.0.0.1" (include "holdfast.dnsNames" . | fromJsonArray | join ",") | quote }}
+        - {{ printf "--api-names=%s,localhost" (include "holdfast.dnsNames" . | fromJsonArray | join ",") | quote }}
         {{- end }}
         {{- if include "holdfast.generatesTokens" . }}
         - --token-secret={{ include "holdfast.tokenSecret" . }}

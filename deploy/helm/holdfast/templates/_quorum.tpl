@@ -38,7 +38,9 @@ the lower ones can therefore still be down. A cluster without a quorum has nothi
     {{- if $isReady }}{{ $lower = $down }}{{ else }}{{ $down = append $down $name }}{{ end -}}
   {{- end -}}
   {{- if and $lower (ge (sub $size (len $down)) $majority) (le (sub $size (len $lower)) $majority) -}}
-    {{- fail (printf "this upgrade would stop a pod that the quorum needs while %s is not ready; wait for that pod, or to give it a fix, upgrade with server.updateStrategy=OnDelete and delete it" (join " or " $lower)) -}}
+    {{- /* The chart of 0.3.0 did not set the strategy, and a server-side apply cannot remove its defaults. */ -}}
+    {{- $flag := empty $checksum | ternary " (and in Helm 4 --server-side=false)" "" -}}
+    {{- fail (printf "this upgrade would stop a pod that the quorum needs while %s is not ready; wait for that pod, or to give it a fix, upgrade with server.updateStrategy=OnDelete%s and delete it" (join " or " $lower) $flag) -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}

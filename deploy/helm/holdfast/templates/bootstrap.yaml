@@ -36,7 +36,7 @@ spec:
     spec:
       template:
         {{- $pod | nindent 8 }}
-                - --no-create
+                - --renew
 {{- end }}
 {{- if dig "create" true (.Values.rbac | default dict) }}
 ---

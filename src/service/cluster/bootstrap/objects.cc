@@ -59,7 +59,7 @@ Status KubernetesObjects::Write(Kind kind, const std::string& name,
   Json body = {{"apiVersion", "v1"},
                {"kind", kind == Kind::kSecret ? "Secret" : "ConfigMap"},
                {"metadata", {{"name", name}, {"annotations", wanted.annotations}}}};
-  std::string target = PathOf(kind, name);
+  std::string target = PathOf(kind, name) + "?fieldManager=holdfast";
   if (current.has_value()) {
     body["metadata"]["resourceVersion"] = current->version;
     for (const auto& entry : current->data) {
@@ -68,7 +68,7 @@ Status KubernetesObjects::Write(Kind kind, const std::string& name,
   } else {
     // A Role cannot limit a POST to certain names. A server-side apply conflicts with the values of
     // every other manager, so each attempt has its own.
-    target += "?fieldManager=holdfast-" + ToHex(RandomId());
+    target += "-" + ToHex(RandomId());
     if (wanted.data.contains("tls.crt") && wanted.data.contains("tls.key")) {
       body["type"] = "kubernetes.io/tls";
     }

@@ -30,8 +30,9 @@ bool IsDue(const KubernetesObject& secret, const WantedCertificate& wanted, Wall
     return true;
   }
   // The ten years of the old chart are no reason to fail on a secret that cannot be changed.
-  const bool is_too_long =
-      validity->until - validity->from > 2 * kApiCertificateLife && !secret.is_immutable;
+  const bool is_too_long = wanted.replaces_old &&
+                           validity->until - validity->from > 2 * kApiCertificateLife &&
+                           !secret.is_immutable;
   return !wanted.is_for_nodes && (is_too_long || validity->until - now < kApiCertificateLife / 2);
 }
 
@@ -57,13 +58,16 @@ Result<KubernetesObject> PlanCertificate(KubernetesObject secret, const WantedCe
   }
   HF_ASSIGN_OR_RETURN(const std::string key, tls::PublicKeyOf(files["tls.key"]));
   HF_ASSIGN_OR_RETURN(const tls::Validity authority, tls::ValidityOf(files["ca.crt"]));
-  const tls::CertificateRequest request{
+  tls::CertificateRequest request{
       .public_key = key,
       .common_name = wanted.names.front(),
       .hosts = wanted.names,
       .for_server = true,
       .for_client = wanted.is_for_nodes,
       .life = wanted.is_for_nodes ? authority.until - now : kApiCertificateLife};
+  if (!wanted.is_for_nodes) {
+    request.hosts.emplace_back("127.0.0.1");  // This is for `kubectl port-forward`.
+  }
   HF_ASSIGN_OR_RETURN(files["tls.crt"],
                       tls::IssueCertificate(request, {files["ca.crt"], files["ca.key"]}));
   secret.annotations[kNamesAnnotation] = absl::StrJoin(wanted.names, ",");

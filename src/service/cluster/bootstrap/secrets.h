@@ -18,6 +18,9 @@ struct WantedCertificate {
   std::string secret;
   std::vector<std::string> names;
   bool is_for_nodes = false;  // No client sees it, so it lasts as long as its CA.
+  // Whether the ten-year certificate of the old chart is replaced. Helm 4 refuses a plain rollback
+  // afterwards, so the Job of an upgrade leaves that to the next daily run.
+  bool replaces_old = false;
 };
 
 // The CA and the key are created once. The certificate is issued again when its names change, and

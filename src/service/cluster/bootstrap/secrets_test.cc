@@ -11,7 +11,7 @@ namespace {
 constexpr Duration kDay = std::chrono::hours(24);
 
 WantedCertificate ForApi() {
-  return {"api-tls", {"locks.svc", "*.pods.locks.svc", "127.0.0.1"}};
+  return {"api-tls", {"locks.svc", "*.pods.locks.svc"}, false, true};
 }
 
 KubernetesObject Create(const WantedCertificate& wanted) {
@@ -32,6 +32,7 @@ TEST(GeneratedSecrets, TheCertificateOfTheApiIsRenewedHalfwayWithItsKeyAndCa) {
   Entries renewed = PlanCertificate(first, ForApi(), WallNow() + 185 * kDay)->data;
   EXPECT_TRUE(tls::IsSignedBy(renewed["tls.crt"], first.data.at("ca.crt")));
   EXPECT_TRUE(tls::IsValidForHost(renewed["tls.crt"], "a.pods.locks.svc"));
+  EXPECT_TRUE(tls::IsValidForHost(renewed["tls.crt"], "127.0.0.1"));
   EXPECT_NE(std::exchange(renewed["tls.crt"], first.data.at("tls.crt")), first.data.at("tls.crt"));
   EXPECT_EQ(renewed, first.data);
 }
@@ -55,6 +56,7 @@ TEST(GeneratedSecrets, TenYearsAreShortenedUnlessTheSecretIsImmutableOrHasNoKeyO
   const KubernetesObject shortened = PlanCertificate(old, ForApi(), WallNow()).value();
   EXPECT_LE(LifeLeft(shortened), 365 * kDay);
   EXPECT_TRUE(IsFromOldChart(shortened));
+  EXPECT_EQ(PlanCertificate(old, {"api-tls", ForApi().names}, WallNow())->data, old.data);
   KubernetesObject immutable = old;
   immutable.is_immutable = true;
   EXPECT_EQ(PlanCertificate(immutable, ForApi(), WallNow())->data, old.data);
