@@ -1,5 +1,5 @@
 # Three nodes with TLS, authentication and their own etcd. They share one machine, so this is for trials.
-# docs/operating/containers.md#run-a-cluster has the commands, and says what happens to the volumes of release 0.2.0.
+# docs/operating/containers.md#run-a-cluster has the commands. CHANGELOG.md says how to upgrade from 0.2.0.
 x-container: &container
   image: holdfast:0.3.0
   read_only: true

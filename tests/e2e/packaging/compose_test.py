@@ -150,7 +150,7 @@ class Compose(harness.TestCase):
         self.up()
         self.assert_nodes_wait()
 
-        page = (CHECKOUT / "docs/operating/containers.md").read_text("utf-8").replace("\\\n", "")
+        page = (CHECKOUT / "CHANGELOG.md").read_text("utf-8").replace("\\\n", "")
         self.nodes["node0"].output(*shlex.split(re.search(r"exec node0 (holdfast restore .*)", page)[1]))
         self.wait_until_healthy()
         self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
