@@ -47,7 +47,9 @@ auth:
   # An existing secret that has a key for each identity, with its tokens. Without it, a cluster with the built-in etcd
   # generates a token for each identity, for `admin`, and for that of the ServiceMonitor.
   secretName: ""
-  # Each entry is an [[identity]] table of the server's configuration, without its token_file. A change needs no restart.
+  # Each entry is an [[identity]] table of the server's configuration, without its token_file. Pods apply a change within
+  # about two minutes, and are replaced only for another first administrator. The generated token of a removed identity
+  # is gone for good, so a rollback gives it a new one.
   #   - {name: admin, role: admin}
   #   - {name: billing, namespaces: [payments], allow: [{prefix: orders/, verbs: lock}]}
   identities: []
@@ -57,7 +59,7 @@ server:
   resp: false
   # Further settings, such as {log_level: debug, ttl.recovery: 30s}. docs/reference/configuration.md lists them.
   settings: {}
-  # With OnDelete, an upgrade replaces no pod, and each gets the change when you delete it.
+  # With OnDelete, an upgrade replaces no pod, and each gets the change when you delete it. Set it back afterwards.
   updateStrategy: RollingUpdate
   # Kubernetes does not let an upgrade change these. To grow a volume, edit its PersistentVolumeClaim.
   storage:
@@ -71,7 +73,8 @@ server:
 cluster:
   # With the built-in etcd, one upgrade can remove fewer than half of the nodes.
   replicas: 3
-  # With the built-in etcd, a pod that is deleted keeps serving for up to this long while the quorum needs it.
+  # With the built-in etcd, a pod that is deleted keeps serving for up to this long while the quorum needs it. It
+  # then stops regardless.
   stopDelaySeconds: 600
   # No two nodes run where this label has the same value. Over an external etcd, the default is
   # topology.kubernetes.io/zone. With the built-in one, nodes by default spread over the machines and zones that exist.
@@ -160,7 +163,8 @@ serviceMonitor:
   identity: prometheus
 
 # The Jobs of a cluster with the built-in etcd run as the account NAME-bootstrap, which may read and write only the
-# generated secrets and the ConfigMap NAME-founded. With false, create that account and its Role yourself.
+# generated secrets and the ConfigMap NAME-founded. They must be able to reach the API server. With false, create that
+# account and its Role yourself.
 rbac:
   create: true
 

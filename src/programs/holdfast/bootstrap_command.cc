@@ -39,6 +39,7 @@ struct BootstrapOptions {
   std::vector<std::string> identities;
   std::string marker;
   std::string nodes;
+  bool is_founded = false;
   bool renews = false;
   std::optional<Duration> timeout;
 };
@@ -53,6 +54,20 @@ class Bootstrap {
   Status RunRound() {
     HF_ASSIGN_OR_RETURN(const cluster::ApiServer server, cluster::ApiServer::Find());
     const KubernetesObjects objects(server, options_.name_space);
+    HF_RETURN_IF_ERROR(KeepSecrets(objects));
+    if (machines_.empty()) {
+      return {};
+    }
+    HF_RETURN_IF_ERROR(Found(objects));
+    is_recorded_ = true;
+    return KeepSecrets(objects);
+  }
+
+  // No further round would repair it, and it does not keep the rest from being done.
+  const Status& failure() const { return failure_; }
+
+ private:
+  Status KeepSecrets(const KubernetesObjects& objects) {
     for (const cluster::WantedCertificate* wanted : {&options_.node, &options_.api}) {
       const auto plan = [&](const KubernetesObject& secret) {
         return PlanCertificate(secret, *wanted, WallNow());
@@ -62,26 +77,23 @@ class Bootstrap {
     const auto plan_tokens = [&](const KubernetesObject& secret) {
       return Result<KubernetesObject>(PlanTokens(secret, options_.identities));
     };
-    if (!options_.identities.empty()) {
-      HF_RETURN_IF_ERROR(Keep(objects, options_.token_secret, plan_tokens));
-    }
-    return machines_.empty() ? Status() : Found(objects);
+    return options_.identities.empty() ? Status()
+                                       : Keep(objects, options_.token_secret, plan_tokens);
   }
 
-  // No further round would repair it, and it does not keep the rest from being done.
-  const Status& failure() const { return failure_; }
-
- private:
   template <typename Planner>
   Status Keep(const KubernetesObjects& objects, const std::string& name, Planner plan) {
     HF_ASSIGN_OR_RETURN(const auto current, objects.Read(Kind::kSecret, name));
-    may_have_run_ = may_have_run_ || (current.has_value() && IsFromOldChart(*current));
-    const Result<KubernetesObject> wanted = plan(current.value_or(KubernetesObject()));
+    may_have_run_ = may_have_run_ || (current.has_value() && MayHaveServed(*current));
+    Result<KubernetesObject> wanted = plan(current.value_or(KubernetesObject()));
+    if (wanted.ok() && is_recorded_) {
+      MarkAsServed(*wanted);
+    }
     if (!wanted.ok()) {
       failure_ = wanted.error().WithContext("the secret " + name);
-    } else if (current.has_value() && current->data == wanted->data) {
+    } else if (current == *wanted) {
       return {};
-    } else if (current.has_value() && current->is_immutable) {
+    } else if (current.has_value() && current->is_immutable && current->data != wanted->data) {
       failure_ = AlreadyExistsError(fmt::format(
           "the secret {0} needs a change, but is immutable; save it with `kubectl get secret {0} "
           "-o yaml`, delete the line `immutable`, and run `kubectl replace --force -f FILE`",
@@ -152,7 +164,8 @@ class Bootstrap {
   const BootstrapOptions& options_;
   const cluster::Machines machines_;
   const cluster::Path scratch_;
-  bool may_have_run_ = false;
+  bool may_have_run_ = options_.is_founded;
+  bool is_recorded_ = false;  // The marker lets no cluster be founded any more.
   Status failure_;
 };
 
@@ -198,6 +211,7 @@ void AddBootstrapCommand(CommandLine& line) {
       .Names("--identities", options->identities, "Generate a token for each of these")
       .Text("--nodes", options->nodes, "Found a cluster on these pods, given as in cluster.nodes")
       .Text("--marker", options->marker, "The ConfigMap that records the founding")
+      .Flag("--founded", options->is_founded, "Found nothing, and only create that ConfigMap")
       .Flag("--renew", options->renews, "Create no secret, and shorten the certificates of 0.3.0")
       .Time("--timeout", options->timeout, "How long to wait (10m)")
       .Example("holdfast cluster bootstrap --namespace locks --token-secret t --identities admin")

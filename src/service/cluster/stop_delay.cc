@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/check.h"
 #include "common/base/planted.h"
 
 namespace holdfast::cluster {
@@ -29,17 +30,12 @@ bool CanServe(const Observation& seen, Predicate counts) {
   return balance > 0 && has_node;
 }
 
-// This is so when the release is removed, or when all of its pods are deleted at once.
-bool AreAllStopping(const Observation& seen) {
-  int stopping = 0;
-  for (const Contact& contact : seen.contacts) {
-    if (contact.report.has_value() && contact.report->stopping != Stopping::kNo) {
-      ++stopping;
-    } else if (contact.report.has_value() && contact.report->has_quorum) {
-      return false;
-    }
-  }
-  return 2 * stopping > std::ssize(seen.contacts);
+bool IsStopping(const Contact& contact) {
+  return contact.report.has_value() && contact.report->stopping != Stopping::kNo;
+}
+
+bool KeepsServing(const Contact& contact) {
+  return contact.report.has_value() && contact.report->has_quorum && !IsStopping(contact);
 }
 
 std::string DescribeNeed(const Observation& seen) {
@@ -63,13 +59,17 @@ StopDelay::StopDelay(std::string self, Duration limit, BootTime now)
       stopping_(HasEnded(now) ? Stopping::kLeaving : Stopping::kWaiting) {}
 
 StopDelay::Step StopDelay::Plan(const Observation& seen, BootTime now) {
-  if (CanServe(seen, [](const Report& /*report*/) { return true; })) {
+  // All machines stop when the release is removed, and then there is no service to protect.
+  if (CanServe(seen, [](const Report& /*report*/) { return true; }) &&
+      std::ranges::any_of(seen.contacts, KeepsServing)) {
     served_at_ = now;
   }
   const Report* own = seen.ReportOf(self_);
   const bool is_dispensable = own != nullptr && (own->membership.phase != Phase::kVoter ||
                                                  own->membership.machines.size() < kMachinesMin);
-  if (is_dispensable || now - served_at_ >= kOutageTime || AreAllStopping(seen)) {
+  HF_CHECK(!seen.contacts.empty(), "a survey asks at least this machine");
+  if (is_dispensable || now - served_at_ >= kOutageTime ||
+      std::ranges::all_of(seen.contacts, IsStopping)) {
     stopping_ = Stopping::kLeaving;
     return {.stops = true};
   }

@@ -108,6 +108,17 @@ TEST(StopDelay, AShortOutageDoesNotEndTheDelayButALongOneDoes) {
   EXPECT_TRUE(pods.down.contains("c"));
 }
 
+TEST(StopDelay, OneLostReportDoesNotLookAsIfAllWereStopping) {
+  Pods pods("a,b,c");
+  pods.Terminate("b");
+  pods.Terminate("c");
+  pods.down = {"a"};
+  pods.Run(Seconds(2));
+  pods.down.erase("a");
+  pods.Run(Seconds(60));
+  EXPECT_EQ(pods.down, Names{"c"});
+}
+
 TEST(StopDelay, AClusterWhoseNodesAreAllBrokenCanBeRepaired) {
   Pods pods("a,b,c");
   pods.are_nodes_ready = false;
@@ -116,14 +127,14 @@ TEST(StopDelay, AClusterWhoseNodesAreAllBrokenCanBeRepaired) {
   EXPECT_EQ(pods.down, Names{"c"});
 }
 
-TEST(StopDelay, NoMachineWaitsIfAllStopOrIfTheClusterIsTooSmall) {
+TEST(StopDelay, NoMachineWaitsLongIfAllStopOrIfTheClusterIsTooSmall) {
   Pods all("a,b,c");
   Pods small("a,b");
   for (const char* name : {"a", "b", "c"}) {
     all.Terminate(name);
   }
   small.Terminate("b");
-  all.Run(Seconds(2));
+  all.Run(StopDelay::kOutageTime + Seconds(2));
   small.Run(Seconds(2));
   EXPECT_EQ(all.down, (Names{"a", "b", "c"}));
   EXPECT_EQ(small.down, Names{"b"});

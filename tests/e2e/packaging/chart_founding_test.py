@@ -18,7 +18,7 @@ PAGE = (CHECKOUT / "docs/operating/kubernetes.md").read_text("utf-8").replace("\
 class Founding(ChartCase):
     def lose_all_volumes(self):
         self.kubectl("scale", "statefulset/holdfast", "--replicas=0")
-        self.kubectl("delete", "pvc,job", "--all", "--timeout=25s")  # No pod may wait for the others.
+        self.kubectl("delete", "pvc,job", "--all", "--timeout=60s")  # No pod may wait for the others.
 
     def assert_pods_wait(self):
         """Once the Job has ended, nothing else could found a cluster."""
@@ -69,6 +69,13 @@ class Founding(ChartCase):
         self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
         self.assertGreater(int(self.holdfast("acquire", "a", "-n", "payments")["fencing_token"]), 1000000)
         facts.check(self, recovered=True)
+
+        # These secrets stand for copies that were restored into a new namespace.
+        self.lose_all_volumes()
+        self.helm("uninstall", "holdfast", "--wait")
+        self.kubectl("delete", "configmap/holdfast-founded")
+        self.helm("install", "holdfast", self.chart, values=values)
+        self.assert_pods_wait()
 
         self.helm("uninstall", "holdfast", "--wait")
         for command in re.findall(r"^kubectl (delete .*)", PAGE, re.M):
@@ -133,7 +140,13 @@ class Founding(ChartCase):
         self.helm("install", "holdfast", self.chart, "--wait", values=values)
         self.wait_for_jobs()
         self.lose_all_volumes()
+        # This is what a release of 0.3.0 looks like, before its first upgrade.
+        self.kubectl("delete", "configmap/holdfast-founded")
+        self.kubectl("annotate", "statefulset/holdfast", "holdfast/founding-")
         self.helm("upgrade", "holdfast", self.chart, "--force-conflicts", values=values)
+        self.assert_pods_wait()
+        self.helm("uninstall", "holdfast", "--wait")
+        self.helm("install", "holdfast", self.chart, values=values)
         self.assert_pods_wait()
 
 

@@ -111,8 +111,15 @@ class Rollouts(ChartCase):
         self.wait_until_healthy()
         check_holder()
 
-        self.kubectl("delete", "pod/holdfast-0", "pod/holdfast-1", "pod/holdfast-2", "--timeout=25s")
+        self.kubectl("delete", "pod/holdfast-0", "pod/holdfast-1", "pod/holdfast-2", "--timeout=60s")
         self.wait_until_healthy()
+
+        # A second signal ends the delay.
+        self.stop_first_pod()
+        last = self.pod(2).container
+        last.process.terminate()
+        self.cluster.wait_until(lambda: "needs it until holdfast-0 can serve" in last.logged(), "the last pod waits")
+        self.assertEqual(last.stop(), 0)
 
     def install_0_3_0(self):
         """The servers run that release too if `./dev release --test` names its program."""

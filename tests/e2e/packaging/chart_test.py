@@ -3,8 +3,10 @@
 import contextlib
 import json
 import os
+import pathlib
 import re
 import shlex
+import subprocess
 import unittest
 
 from lib import harness, helm, kubernetes, pods, release
@@ -111,11 +113,33 @@ class ApiServer(harness.TestCase):
         self.make_namespace("own")
         for verb in ("install", "upgrade"):
             self.succeeds(self.change(verb, "own", "cluster.tlsSecretName=nodes"))
-            self.assertIn("--marker", json.dumps(self.get("own", "job")))
+            self.assertRegex(json.dumps(self.get("own", "job")), '--marker=holdfast-founded"]')
         self.succeeds(self.kubectl("annotate", "-n", "own", "sts/holdfast", "holdfast/founding-"))
         for _ in range(2):
             self.succeeds(self.change("upgrade", "own", "cluster.tlsSecretName=nodes"))
-            self.assertNotIn("--marker", json.dumps([self.get("own", "job"), self.get("own", "cronjob")]))
+            for kind in ("job", "cronjob"):
+                self.assertIn('"--marker=holdfast-founded", "--founded"', json.dumps(self.get("own", kind)))
+
+    def bootstrap(self, identities, change=("", "")):
+        path = pathlib.Path(self.path("kubeconfig"))
+        path.write_text(CLIENT.kubeconfig.read_text("utf-8").replace(*change), "utf-8")
+        return subprocess.run([harness.BINARY, "cluster", "bootstrap", "--namespace=tokens", "--token-secret=tokens",
+                               "--identities", identities, "--timeout=1s"], env={"KUBECONFIG": str(path)}, text=True,
+                              capture_output=True, check=False)
+
+    def test_the_job_verifies_the_api_server_and_explains_an_immutable_secret(self):
+        self.make_namespace("tokens")
+        cluster, = json.loads(CLIENT.kubeconfig.read_text("utf-8"))["clusters"]
+        other_ca, _ = kubernetes.make_certificate(self.folder, "other")
+        for change, cause in ((("127.0.0.1", "localhost"), "cannot call the API server"),
+                              ((cluster["cluster"]["certificate-authority"], other_ca), "cannot call the API server"),
+                              (("token-of", "wrong"), "401"), (('"token"', '"exec"'), "a context with a token")):
+            self.assertIn(cause, self.bootstrap("a", change).stderr)
+        self.assertEqual(self.get("tokens", "secret"), {})
+        self.assertEqual(self.bootstrap("a").returncode, 0)
+        self.succeeds(self.kubectl("patch", "secret/tokens", "-n", "tokens", "-p", '{"immutable": true}'))
+        self.assertEqual(self.bootstrap("a").returncode, 0)
+        self.assertIn("kubectl replace --force", self.bootstrap("a,b").stderr)
 
     def test_a_rendering_cannot_change_the_kind_of_etcd(self):
         """`helm template` cannot see what exists, so the API server must refuse."""
@@ -242,6 +266,10 @@ class Rendering(unittest.TestCase):
                 ({"mode": "agent"}, "needs agent.endpoints"),
                 ({**BUILT_IN, "etcd": {"prefix": "/a"}}, "needs etcd.endpoints"),
                 ({**BUILT_IN, "server": {"settings": {"etcd": {"prefix": "/a"}}}}, "cannot set etcd.prefix"),
+                ({**BUILT_IN, "auth": {"identities": [{"name": "a"}] * 2}}, "the name a twice"),
+                ({**BUILT_IN, "auth": {"identities": [{"name": "a", "namespaces": ["Shop"]}]}}, "namespaces"),
+                ({**BUILT_IN, "auth": {"identities": [{**SECURE["auth"]["identities"][2], "role": "admin"}]}},
+                 "cannot have allow"),
                 ({**BUILT_IN, "auth": {"secretName": "tokens"}}, "needs auth.identities"),
                 ({**BUILT_IN, **SECURE, "cluster": {"tlsSecretName": "holdfast-tls"}}, "a CA of its own"),
                 ({**cluster, "cluster": {"tlsSecretName": "nodes"}}, "without etcd.endpoints"),

@@ -12,6 +12,11 @@ yes
 {{- end -}}
 {{- end -}}
 
+{{/* Whether the Job keeps the marker. A later installation with Helm would otherwise found a manual cluster again. */}}
+{{- define "holdfast.hasMarker" -}}
+{{- if and (include "holdfast.hasOwnEtcd" .) (or (include "holdfast.founds" .) (include "holdfast.canLookUp" .)) }}yes{{ end -}}
+{{- end -}}
+
 {{/* The names of the secrets that the Job creates, as JSON. */}}
 {{- define "holdfast.generatedSecrets" -}}
 {{- $names := list -}}
@@ -72,8 +77,11 @@ spec:
         - --identities={{ .name }}
         {{- end }}
         {{- end }}
-        {{- if include "holdfast.founds" . }}
+        {{- if include "holdfast.hasMarker" . }}
         - --nodes={{ include "holdfast.nodes" . }}
         - --marker={{ $name }}-founded
+        {{- if not (include "holdfast.founds" .) }}
+        - --founded
+        {{- end }}
         {{- end }}
 {{- end -}}

@@ -4,9 +4,9 @@ creates them, and may run any number of times. It is not a hook, since `helm ins
 pods exist or after they are ready.
 */ -}}
 {{- $name := include "holdfast.name" . }}
-{{- $founds := include "holdfast.founds" . }}
+{{- $marker := include "holdfast.hasMarker" . }}
 {{- $secrets := include "holdfast.generatedSecrets" . | fromJsonArray }}
-{{- if or $founds $secrets }}
+{{- if or $marker $secrets }}
 {{- $pod := include "holdfast.bootstrapPod" . }}
 apiVersion: batch/v1
 kind: Job
@@ -58,7 +58,7 @@ rules:
   {{- with $secrets }}
   - {apiGroups: [""], resources: [secrets], resourceNames: {{ toJson . }}, verbs: [get, create, patch]}
   {{- end }}
-  {{- if $founds }}
+  {{- if $marker }}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-founded], verbs: [get, create, patch]}
   {{- with .Values.cluster.tlsSecretName }}
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ quote . }}], verbs: [get]}

@@ -16,7 +16,12 @@
     {{- fail "tls.certManager.issuerRef needs a name" }}
   {{- end }}
   {{- $names := list }}
+  {{- /* Running servers would only log these mistakes, and then fail at their next start. */}}
   {{- range $identities }}
+    {{- if has .name $names }}{{ fail (printf "auth.identities has the name %s twice" .name) }}{{ end }}
+    {{- if and (eq (get . "role") "admin") .allow }}
+      {{- fail (printf "the identity %s cannot have allow, because an administrator may do everything" .name) }}
+    {{- end }}
     {{- $names = append $names .name }}
   {{- end }}
   {{- if and $values.serviceMonitor.enabled $names (not (has $values.serviceMonitor.identity $names)) }}

@@ -10,6 +10,7 @@
 #include <fmt/core.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509_vfy.h>
 #include <yaml-cpp/yaml.h>
 
 #include "common/base/errors.h"
@@ -60,6 +61,16 @@ Error DescribeFailure(const std::string& address) {
                                       reason == nullptr ? "the connection has failed" : reason));
 }
 
+// Some platforms route by the server name of the handshake, which must not be an IP address.
+bool ExpectHost(SSL* session, const char* host) {
+  if (host == nullptr || X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), host) == 1) {
+    return host != nullptr;
+  }
+  std::string name = host;
+  return SSL_set1_host(session, host) == 1 && SSL_ctrl(session, SSL_CTRL_SET_TLSEXT_HOSTNAME,
+                                                       TLSEXT_NAMETYPE_host_name, name.data()) == 1;
+}
+
 // Returns all that the server sends until it closes the connection.
 Result<std::string> Exchange(const ApiServer& server, const std::string& request) {
   const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_client_method()),
@@ -74,7 +85,7 @@ Result<std::string> Exchange(const ApiServer& server, const std::string& request
   const std::time_t deadline = std::time(nullptr) + kTimeoutSeconds;
   if (stream == nullptr || BIO_get_ssl(stream.get(), &session) != 1 ||
       BIO_set_conn_hostname(stream.get(), server.address.c_str()) != 1 ||
-      SSL_set1_host(session, BIO_get_conn_hostname(stream.get())) != 1 ||
+      !ExpectHost(session, BIO_get_conn_hostname(stream.get())) ||
       BIO_do_connect_retry(stream.get(), kTimeoutSeconds, kPollMillis) != 1) {
     return DescribeFailure(server.address);
   }

@@ -19,6 +19,8 @@ struct KubernetesObject {
   Entries annotations = {};
   std::string version = {};  // It is empty unless the object was read from the API server.
   bool is_immutable = false;
+
+  bool operator==(const KubernetesObject&) const = default;
 };
 
 // Each method blocks, and needs rights only for the name that it is given.

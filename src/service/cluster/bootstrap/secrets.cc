@@ -14,11 +14,11 @@ namespace {
 
 constexpr Duration kAuthorityLife = std::chrono::hours(24 * 3650);
 constexpr const char* kNamesAnnotation = "holdfast/names";
-constexpr const char* kCreatorAnnotation = "holdfast/created-by";
+constexpr const char* kFoundedAnnotation = "holdfast/founded";
 
 void MarkIfNew(KubernetesObject& secret) {
   if (secret.version.empty()) {
-    secret.annotations[kCreatorAnnotation] = "holdfast cluster bootstrap";
+    secret.annotations[kFoundedAnnotation] = "no";
   }
 }
 
@@ -87,8 +87,15 @@ KubernetesObject PlanTokens(KubernetesObject secret, const std::vector<std::stri
   return secret;
 }
 
-bool IsFromOldChart(const KubernetesObject& secret) {
-  return !secret.annotations.contains(kCreatorAnnotation);
+bool MayHaveServed(const KubernetesObject& secret) {
+  const auto founded = secret.annotations.find(kFoundedAnnotation);
+  return founded == secret.annotations.end() || founded->second != "no";
+}
+
+void MarkAsServed(KubernetesObject& secret) {
+  if (!MayHaveServed(secret)) {
+    secret.annotations[kFoundedAnnotation] = "yes";
+  }
 }
 
 }  // namespace holdfast::cluster

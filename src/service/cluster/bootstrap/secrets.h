@@ -31,7 +31,9 @@ Result<KubernetesObject> PlanCertificate(KubernetesObject secret, const WantedCe
 // An identity that is added again does not get its old token back.
 KubernetesObject PlanTokens(KubernetesObject secret, const std::vector<std::string>& identities);
 
-// The chart of 0.3.0 rendered its secrets, and did not always leave a marker.
-bool IsFromOldChart(const KubernetesObject& secret);
+// Whether clients may know the secret from a cluster. It may have been restored without the marker,
+// or be from the chart of 0.3.0, which did not always leave one.
+bool MayHaveServed(const KubernetesObject& secret);
+void MarkAsServed(KubernetesObject& secret);
 
 }  // namespace holdfast::cluster

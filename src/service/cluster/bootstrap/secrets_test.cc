@@ -26,7 +26,7 @@ Duration LifeLeft(const KubernetesObject& secret) {
 
 TEST(GeneratedSecrets, TheCertificateOfTheApiIsRenewedHalfwayWithItsKeyAndCa) {
   const KubernetesObject first = Create(ForApi());
-  EXPECT_FALSE(IsFromOldChart(first));
+  EXPECT_FALSE(MayHaveServed(first));
   EXPECT_LE(LifeLeft(first), 365 * kDay);
   EXPECT_EQ(PlanCertificate(first, ForApi(), WallNow() + 180 * kDay)->data, first.data);
   Entries renewed = PlanCertificate(first, ForApi(), WallNow() + 185 * kDay)->data;
@@ -52,10 +52,10 @@ TEST(GeneratedSecrets, OtherNamesNeedAnotherCertificate) {
 
 TEST(GeneratedSecrets, TenYearsAreShortenedUnlessTheSecretIsImmutableOrHasNoKeyOfItsCa) {
   KubernetesObject old = Create({"api-tls", ForApi().names, true});
-  old.annotations.erase("holdfast/created-by");
+  old.annotations.erase("holdfast/founded");
   const KubernetesObject shortened = PlanCertificate(old, ForApi(), WallNow()).value();
   EXPECT_LE(LifeLeft(shortened), 365 * kDay);
-  EXPECT_TRUE(IsFromOldChart(shortened));
+  EXPECT_TRUE(MayHaveServed(shortened));
   EXPECT_EQ(PlanCertificate(old, {"api-tls", ForApi().names}, WallNow())->data, old.data);
   KubernetesObject immutable = old;
   immutable.is_immutable = true;
