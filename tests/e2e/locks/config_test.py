@@ -31,6 +31,15 @@ class Config(harness.TestCase):
         for line in ('tick = "100ms"', 'log_level = "warning"', "max_calls = 17", "insecure = true"):
             self.assertIn(line, printed)
 
+    def test_the_file_overrides_the_defaults_of_the_environment(self):
+        words = ("server", "--config", self.file('tick = "100ms"\n'), "--print-config")
+        printed = harness.run(*words, env={"HOLDFAST_DEFAULTS": "tick=200ms\r\n\nmax_calls=17\n"}).out
+        for line in ('tick = "100ms"', "max_calls = 17"):
+            self.assertIn(line, printed)
+        refused = harness.run(*words, env={"HOLDFAST_DEFAULTS": "max_cals=17"})
+        self.assertEqual(refused.code, 64)
+        self.assertRegex(refused.err, "HOLDFAST_DEFAULTS.*max_cals")
+
     def test_refusals(self):
         data = ("--data-dir", self.path("data"))
         self.refused("--listen", "127.0.0.1:0", contains=["data_dir"])
