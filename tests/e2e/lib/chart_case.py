@@ -91,7 +91,7 @@ class ChartCase(harness.TestCase):
                     "command": ["holdfast", "lock", "held", "--ttl", "45s", "--", "sh", "-c",
                                 "echo holding; exec tail -f /dev/null"],
                     "volumeMounts": [{"name": name, "mountPath": f"/etc/holdfast/{name}"} for name in secrets]}]}}])
-        holder = self.cluster.wait_until(lambda: getattr(self.cluster.pods.get("holder"), "container", None), "a holder")
+        holder = self.cluster.wait_until(lambda: getattr(self.cluster.pods.get("holder"), "container", None), "a pod")
         self.cluster.wait_until(lambda: "holding" in holder.logged(), "the lock is held")
 
         def check():

@@ -2,7 +2,6 @@
 
 import base64
 import copy
-import json
 import os
 import pathlib
 import re
@@ -173,8 +172,7 @@ class Rollouts(ChartCase):
 
         self.helm("rollback", "holdfast", "1", "--force-conflicts")
         self.wait_until_healthy()
-        self.assertEqual(json.loads(self.kubectl("get", "pod/holdfast-0", "-o", "json"))["spec"]["containers"][0]["image"],
-                         "old:0.3.0")
+        self.assertEqual(self.cluster.list("pods")["holdfast-0"]["spec"]["containers"][0]["image"], "old:0.3.0")
         check_holder()
 
 

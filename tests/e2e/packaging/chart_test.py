@@ -57,7 +57,7 @@ class ApiServer(harness.TestCase):
                                    objects=objects))
         workloads = [one for one in objects if one["kind"] in WORKLOADS]
         self.succeeds(self.create_pods(namespace, workloads))
-        self.succeeds(self.kubectl("delete", "serviceaccount", "-n", namespace, "--field-selector=metadata.name!=default"))
+        self.succeeds(self.kubectl("delete", "sa", "-n", namespace, "--field-selector=metadata.name!=default"))
         return workloads
 
     def get(self, namespace, kind):
@@ -107,7 +107,8 @@ class ApiServer(harness.TestCase):
                 self.succeeds(self.change("upgrade", "rolled", replicas, "auth.identities[0].name=workers"))
                 answer = self.change("upgrade", "rolled", replicas, "image.tag=next")
                 self.assertEqual(re.findall("while (.*) is not ready", answer.err), [down] if down else [], answer)
-                self.succeeds(self.change("upgrade", "rolled", replicas, "image.tag=fix", "server.updateStrategy=OnDelete"))
+                self.succeeds(self.change("upgrade", "rolled", replicas, "image.tag=fix",
+                                          "server.updateStrategy=OnDelete"))
 
     def test_a_new_release_with_ones_own_secrets_is_founded_but_one_of_0_3_0_is_not(self):
         self.make_namespace("own")

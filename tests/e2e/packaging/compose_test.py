@@ -136,8 +136,8 @@ class Compose(harness.TestCase):
         # The file of 0.3.0 wrote a configuration without backups and without limits for the audit log.
         config = self.volume("setup") / "cluster/node0/holdfast.toml"
         config.write_text(re.sub(r"^(audit_\w+_\w+|dir) = .*", "", config.read_text(), flags=re.M))
-        self.assertRegex(self.nodes["node0"].output("holdfast", "server", *SERVICES["node0"]["command"], "--print-config"),
-                         r'(?s)audit_keep_bytes = "2GiB".*dir = "/var/lib/holdfast/backups"')
+        printed = self.nodes["node0"].output("holdfast", "server", *SERVICES["node0"]["command"], "--print-config")
+        self.assertRegex(printed, r'(?s)audit_keep_bytes = "2GiB".*dir = "/var/lib/holdfast/backups"')
 
     def test_the_volumes_of_an_earlier_cluster_wait_for_the_restore_of_the_manual(self):
         old = self.server(*ageing.SETTINGS)
