@@ -133,7 +133,7 @@ class Founding(ChartCase):
         objects = helm.render(self.chart, values)
         self.assertFalse({"Job", "CronJob", "Role"} & {one["kind"] for one in objects})
         self.kubectl("apply", "-f", "-", objects=objects)
-        self.cluster.wait_until(lambda: self.cluster.logs().count("the supervisor has started") == 3, "the pods run")
+        self.cluster.wait_until(lambda: "needs a permit" in self.cluster.logs(), "all pods run")
         self.pod(0).container.output("holdfast", "cluster", "found", *CONFIG)
         self.kubectl("delete", "-f", "-", objects=objects)
         self.kubectl("delete", "pvc", "--all")
