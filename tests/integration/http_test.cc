@@ -197,11 +197,12 @@ TEST_F(HttpTest, AStopAnswersWhoWaits) {
   Acquire("a");
   Client waiter(address());
   waiter.Post("/v1/locks/acquire", R"({"resource":"a","wait":"60s"})");
+  // A watch that began earlier would get the waiter's event first.
+  ASSERT_TRUE(WaitUntil([&] { return Describe("a").queue_length() == 1; }));
+  Client idle(address());
   Client watcher(address());
   watcher.Get("/v1/locks/watch?prefix=a");
   watcher.ReadUntil("\n\n");
-  Client idle(address());
-  ASSERT_TRUE(WaitUntil([&] { return Describe("a").queue_length() == 1; }));
   server().Stop();
   EXPECT_NE(waiter.ReadUntil("\r\n\r\n").find("503 Service Unavailable"), std::string::npos);
   EXPECT_NE(watcher.ReadUntil("\n\n").find("event: problem"), std::string::npos);
