@@ -215,6 +215,7 @@ void AddBootstrapCommand(CommandLine& line) {
       .Flag("--renew", options->renews, "Create no secret, and shorten the certificates of 0.3.0")
       .Time("--timeout", options->timeout, "How long to wait (10m)")
       .Example("holdfast cluster bootstrap --namespace locks --token-secret t --identities admin")
+      .Exits({kDamaged})
       .Run([options](const Invocation& invocation) {
         options->api.replaces_old = options->renews;
         const Status done = RunBootstrap(invocation, *options);
