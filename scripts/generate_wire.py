@@ -10,7 +10,7 @@ from wire.model import HTTP_TYPES, Api
 
 ROOT = Path(__file__).resolve().parent.parent
 CLIENT_SERVICES = ("Locks.", "Sessions.", "Elections.")
-METHODS_WITHOUT_CLIENT = ("Locks.Break", "Locks.AllotToken")
+METHODS_WITHOUT_CLIENT = ("Locks.Break", "Locks.AllotToken", "Locks.ListRuns", "Locks.ForgetRun")
 
 
 def generate(api: Api) -> dict[str, str]:

@@ -636,6 +636,116 @@ paths:
         "500": {$ref: "#/components/responses/UnknownOutcome"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/check-period:
+    post:
+      operationId: checkPeriod
+      tags: [locks]
+      summary: Check whether the job of a lock has succeeded in the period in which a call began
+      description: "Under the lock, check the response's key with `/v1/locks/check-run`. This is safe to retry."
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/CheckPeriodRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/CheckRunResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/runs:
+    get:
+      operationId: listRuns
+      tags: [locks]
+      summary: List the records of successful runs
+      parameters:
+        - {name: namespace, in: query, description: "The namespace. The default is `default`.", schema: {type: string}}
+        - {name: prefix, in: query, description: Selects the names that begin with this text., schema: {type: string}}
+        - {name: last_only, in: query, schema: {type: boolean}}
+        - name: page_size
+          in: query
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+          schema: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
+        - name: page_token
+          in: query
+          description: "The `next_page_token` of the previous page."
+          schema: {type: string}
+        - {$ref: "#/components/parameters/Holdfast-Linger"}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListRunsResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+    post:
+      operationId: listRunsByPost
+      tags: [locks]
+      summary: List the records of successful runs
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ListRunsRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ListRunsResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+  /v1/locks/forget-run:
+    post:
+      operationId: forgetRun
+      tags: [locks]
+      summary: Delete the record of a run
+      description: "This needs feature level 7. This operation needs the role `admin`."
+      parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ForgetRunRequest"}}}
+      responses:
+        "200":
+          description: The service has decided the request.
+          headers:
+            Holdfast-Leader: {$ref: "#/components/headers/Holdfast-Leader"}
+            Holdfast-Home: {$ref: "#/components/headers/Holdfast-Home"}
+          content: {application/json: {schema: {$ref: "#/components/schemas/ForgetRunResponse"}}}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/PermissionDenied"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/FailedPrecondition"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/UnknownOutcome"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
   /v1/locks/record-run:
     post:
       operationId: recordRun
@@ -2260,6 +2370,21 @@ components:
         empty: {$ref: "#/components/schemas/Uint64"}
         key_limit: {$ref: "#/components/schemas/Uint64"}
         invalid: {$ref: "#/components/schemas/Uint64"}
+    CheckPeriodRequest:
+      type: object
+      required: [resource]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        period: {$ref: "#/components/schemas/Duration"}
+        calendar: {$ref: "#/components/schemas/CheckPeriodRequestCalendar"}
+        time_zone: {type: string}
+        elapsed: {$ref: "#/components/schemas/Duration"}
+    CheckPeriodRequestCalendar: {type: string, enum: [CALENDAR_UNSPECIFIED, DAY, WEEK, MONTH]}
     CheckRunRequest:
       type: object
       required: [resource]
@@ -2274,7 +2399,7 @@ components:
         remember: {$ref: "#/components/schemas/Duration"}
         period: {$ref: "#/components/schemas/Duration"}
     CheckRunResponse:
-      description: "Exactly one of `done`, `due` and `refused` is present."
+      description: "Exactly one of `done`, `due`, `refused` and `missed` is present."
       type: object
       required: [resource]
       properties:
@@ -2286,6 +2411,7 @@ components:
         done: {$ref: "#/components/schemas/CheckRunResponseDone"}
         due: {$ref: "#/components/schemas/CheckRunResponseDue"}
         refused: {$ref: "#/components/schemas/Refusal"}
+        missed: {$ref: "#/components/schemas/CheckRunResponseMissed"}
     CheckRunResponseDone:
       type: object
       required: [key, owner, fencing_token]
@@ -2302,6 +2428,12 @@ components:
       properties:
         key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
         remember: {$ref: "#/components/schemas/Duration"}
+        time_left: {$ref: "#/components/schemas/Duration"}
+    CheckRunResponseMissed:
+      type: object
+      required: [key]
+      properties:
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
     CheckTokenRequest:
       type: object
       required: [resource]
@@ -2402,6 +2534,7 @@ components:
         mode: {$ref: "#/components/schemas/LockMode"}
         sharing: {$ref: "#/components/schemas/Sharing"}
         holders: {type: array, items: {$ref: "#/components/schemas/Holder"}}
+        last_success: {$ref: "#/components/schemas/Run"}
     DescribeResponseState:
       description: "`IN_DELAY` means that the lock is not held, but its lock-delay is still running."
       type: string
@@ -2449,6 +2582,28 @@ components:
       type: string
       pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
       examples: ["1.5s"]
+    ForgetRunRequest:
+      type: object
+      required: [resource]
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        reason: {type: string}
+    ForgetRunResponse:
+      type: object
+      required: [resource, forgotten]
+      properties:
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        forgotten: {type: boolean}
     Grant:
       type: object
       required: [lease_id, fencing_token, provisional, guarantee, lease_fp]
@@ -2747,6 +2902,25 @@ components:
         queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
         name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
         sharing: {$ref: "#/components/schemas/Sharing"}
+    ListRunsRequest:
+      type: object
+      properties:
+        namespace: {type: string, description: "The namespace. The default is `default`."}
+        prefix: {type: string, description: Selects the names that begin with this text.}
+        last_only: {type: boolean}
+        page_size:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 4294967295
+          description: "The maximum number of results. The default is 100, and the limit is 1,000."
+        page_token: {type: string, description: "The `next_page_token` of the previous page."}
+    ListRunsResponse:
+      type: object
+      required: [runs, next_page_token]
+      properties:
+        runs: {type: array, items: {$ref: "#/components/schemas/Run"}}
+        next_page_token: {type: string, description: Requests the next page. It is empty on the last page.}
     ListSessionsRequest:
       type: object
       properties:
@@ -3158,6 +3332,25 @@ components:
       type: object
       required: [requests, refused]
       properties: {requests: {type: number, format: double}, refused: {type: number, format: double}}
+    Run:
+      type: object
+      required: [resource, name, key, owner, fencing_token]
+      properties:
+        resource:
+          type: string
+          description: >-
+            The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
+            literal `%` is `%25`. Responses have the escaped form of the name.
+        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
+        owner: {type: string, description: A label of at most 128 bytes that tells people who the client is.}
+        fencing_token:
+          $ref: "#/components/schemas/Uint64"
+          description: A number that increases with each grant. The protected resource must reject older tokens.
+        succeeded_at: {type: string, format: date-time}
+        remaining:
+          $ref: "#/components/schemas/Duration"
+          description: The time that is left. Count it from the moment when you sent the request.
     SearchLocksRequest:
       type: object
       properties:

@@ -230,6 +230,16 @@ export type LockMode =
   | "EXCLUSIVE"
   | "SHARED";
 
+export interface Run {
+  resource?: string;
+  name?: string;
+  key?: string;
+  owner?: string;
+  fencing_token?: string;
+  succeeded_at?: string;
+  remaining?: string;
+}
+
 export interface DescribeResponse {
   resource?: string;
   namespace?: string;
@@ -248,6 +258,7 @@ export interface DescribeResponse {
   mode?: LockMode;
   sharing?: Sharing;
   holders?: Holder[];
+  last_success?: Run;
 }
 
 export interface ListRequest {
@@ -351,6 +362,11 @@ export interface CheckRunResponseDone {
 export interface CheckRunResponseDue {
   key?: string;
   remember?: string;
+  time_left?: string;
+}
+
+export interface CheckRunResponseMissed {
+  key?: string;
 }
 
 export interface CheckRunResponse {
@@ -358,6 +374,22 @@ export interface CheckRunResponse {
   done?: CheckRunResponseDone;
   due?: CheckRunResponseDue;
   refused?: Refusal;
+  missed?: CheckRunResponseMissed;
+}
+
+export type CheckPeriodRequestCalendar =
+  | "CALENDAR_UNSPECIFIED"
+  | "DAY"
+  | "WEEK"
+  | "MONTH";
+
+export interface CheckPeriodRequest {
+  namespace?: string;
+  resource?: string;
+  period?: string;
+  calendar?: CheckPeriodRequestCalendar;
+  time_zone?: string;
+  elapsed?: string;
 }
 
 export interface RecordRunRequest {

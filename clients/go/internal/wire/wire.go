@@ -252,6 +252,16 @@ const (
 	LockModeShared      LockMode = "SHARED"
 )
 
+type Run struct {
+	Resource     string     `json:"resource,omitempty"`
+	Name         string     `json:"name,omitempty"`
+	Key          string     `json:"key,omitempty"`
+	Owner        string     `json:"owner,omitempty"`
+	FencingToken uint64     `json:"fencing_token,omitempty,string"`
+	SucceededAt  *time.Time `json:"succeeded_at,omitempty"`
+	Remaining    Duration   `json:"remaining,omitempty"`
+}
+
 type DescribeResponse struct {
 	Resource    string                `json:"resource,omitempty"`
 	Namespace   string                `json:"namespace,omitempty"`
@@ -270,6 +280,7 @@ type DescribeResponse struct {
 	Mode        LockMode              `json:"mode,omitempty"`
 	Sharing     *Sharing              `json:"sharing,omitempty"`
 	Holders     []*Holder             `json:"holders,omitempty"`
+	LastSuccess *Run                  `json:"last_success,omitempty"`
 }
 
 type ListRequest struct {
@@ -379,13 +390,37 @@ type CheckRunResponseDone struct {
 type CheckRunResponseDue struct {
 	Key      string   `json:"key,omitempty"`
 	Remember Duration `json:"remember,omitempty"`
+	TimeLeft Duration `json:"time_left,omitempty"`
+}
+
+type CheckRunResponseMissed struct {
+	Key string `json:"key,omitempty"`
 }
 
 type CheckRunResponse struct {
-	Resource string                `json:"resource,omitempty"`
-	Done     *CheckRunResponseDone `json:"done,omitempty"`
-	Due      *CheckRunResponseDue  `json:"due,omitempty"`
-	Refused  *Refusal              `json:"refused,omitempty"`
+	Resource string                  `json:"resource,omitempty"`
+	Done     *CheckRunResponseDone   `json:"done,omitempty"`
+	Due      *CheckRunResponseDue    `json:"due,omitempty"`
+	Refused  *Refusal                `json:"refused,omitempty"`
+	Missed   *CheckRunResponseMissed `json:"missed,omitempty"`
+}
+
+type CheckPeriodRequestCalendar string
+
+const (
+	CheckPeriodRequestCalendarUnspecified CheckPeriodRequestCalendar = "CALENDAR_UNSPECIFIED"
+	CheckPeriodRequestCalendarDay         CheckPeriodRequestCalendar = "DAY"
+	CheckPeriodRequestCalendarWeek        CheckPeriodRequestCalendar = "WEEK"
+	CheckPeriodRequestCalendarMonth       CheckPeriodRequestCalendar = "MONTH"
+)
+
+type CheckPeriodRequest struct {
+	Namespace string                     `json:"namespace,omitempty"`
+	Resource  string                     `json:"resource,omitempty"`
+	Period    Duration                   `json:"period,omitempty"`
+	Calendar  CheckPeriodRequestCalendar `json:"calendar,omitempty"`
+	TimeZone  string                     `json:"time_zone,omitempty"`
+	Elapsed   Duration                   `json:"elapsed,omitempty"`
 }
 
 type RecordRunRequest struct {

@@ -245,6 +245,16 @@ LockMode = Literal[
 ]
 
 
+class Run(TypedDict, total=False):
+    resource: str
+    name: str
+    key: str
+    owner: str
+    fencing_token: str
+    succeeded_at: str
+    remaining: str
+
+
 class DescribeResponse(TypedDict, total=False):
     resource: str
     namespace: str
@@ -263,6 +273,7 @@ class DescribeResponse(TypedDict, total=False):
     mode: LockMode
     sharing: Sharing
     holders: list[Holder]
+    last_success: Run
 
 
 class ListRequest(TypedDict, total=False):
@@ -370,6 +381,11 @@ class CheckRunResponseDone(TypedDict, total=False):
 class CheckRunResponseDue(TypedDict, total=False):
     key: str
     remember: str
+    time_left: str
+
+
+class CheckRunResponseMissed(TypedDict, total=False):
+    key: str
 
 
 class CheckRunResponse(TypedDict, total=False):
@@ -377,6 +393,24 @@ class CheckRunResponse(TypedDict, total=False):
     done: CheckRunResponseDone
     due: CheckRunResponseDue
     refused: Refusal
+    missed: CheckRunResponseMissed
+
+
+CheckPeriodRequestCalendar = Literal[
+    "CALENDAR_UNSPECIFIED",
+    "DAY",
+    "WEEK",
+    "MONTH",
+]
+
+
+class CheckPeriodRequest(TypedDict, total=False):
+    namespace: str
+    resource: str
+    period: str
+    calendar: CheckPeriodRequestCalendar
+    time_zone: str
+    elapsed: str
 
 
 class RecordRunRequest(TypedDict, total=False):
