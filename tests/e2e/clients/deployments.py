@@ -2,16 +2,19 @@
 can name. The suite itself reaches the service directly, and never through the fault proxy."""
 
 import contextlib
+import datetime
 import http.client
 import json
 import os
 import pathlib
 import re
 import signal
+import socket
 import ssl
 import struct
 import subprocess
 import threading
+import time
 import types
 
 from clients import rivals
@@ -117,10 +120,10 @@ class OneServer(Deployment):
         self.address = self.start_service(*words, env=env)
         self.links = self.links_class()
         case.addCleanup(self.links.close)
-        listener = self.links.add(self.address)
-        self.link = listener.links[None]
+        self.listener = self.links.add(self.address)
+        self.link = self.listener.links[None]
         self.link.slow_ways = {"in"}
-        self.env["HOLDFAST_ENDPOINTS"] = listener.address
+        self.env["HOLDFAST_ENDPOINTS"] = self.listener.address
         self.remove_lock_delay()
 
     def start_service(self, *words, env):
@@ -198,22 +201,76 @@ class ForeignResponses(OneServer):
         self.links.rewrite_responses(self.link, forge)
 
 
+class ErrorPages(OneServer):
+    """HAProxy can take the place of the server, and send one page for every request, over HTTP/1.1 and HTTP/2. The verb
+    `page` counts the calls of the API that got a page."""
+
+    CONFIGURATION = """
+        global
+          maxconn 100
+          nbthread 1
+          log stdout format raw daemon
+        frontend pages
+          mode http
+          bind 127.0.0.1:{port}
+          timeout client 1m
+          log global
+          log-format %HP
+          http-request return status {status} content-type {content_type} string '{body}'
+        """
+
+    def __init__(self, case: harness.TestCase) -> None:
+        super().__init__(case)
+        self.server_target = self.listener.target
+        self.proxies: list[harness.Background] = []
+
+    def count(self, verb: str) -> int:
+        if verb != "page":
+            return super().count(verb)
+        return sum(path.startswith(("/v1/", "/holdfast.")) for proxy in self.proxies for path in proxy.lines)
+
+    def send_to(self, target: tuple[str, int]) -> None:
+        self.listener.target = target
+        self.fault_cut()
+        super().fault_heal()
+
+    def fault_serve_page(self, status: int, content_type: str = "text/plain", body: str = "A page of a proxy") -> None:
+        port = harness.free_port()
+        text = self.CONFIGURATION.format(port=port, status=status, content_type=content_type, body=body)
+        proxy = harness.Background(["-db", "-f", self.case.write(f"haproxy-{port}.cfg", text.rstrip() + "\n")],
+                                   program="haproxy")
+        self.case.addCleanup(proxy.close)
+        self.proxies.append(proxy)
+
+        def listens() -> bool:
+            assert proxy.process.poll() is None, proxy.wait()
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", port)) == 0
+        harness.wait_until(listens, "HAProxy listens")
+        self.send_to(("127.0.0.1", port))
+
+    def fault_heal(self) -> None:
+        self.send_to(self.server_target)
+
+
 class MisspellingLinks(Links):
-    """Changes the name of the method in each shared acquire, over HTTP and gRPC, and counts those requests."""
+    """Changes the name of the method in each shared acquire and each check of a period, over HTTP and gRPC, and counts
+    those requests."""
 
     count = 0
 
     async def _pass(self, link, direction, reader, writer, pair):
         async def read(size):
-            data, count = re.subn(rb"(acquire-share|AcquireShare)d", rb"\1z", await reader.read(size))
+            data, count = re.subn(rb"(acquire-share|AcquireShare|check-perio|CheckPerio)d", rb"\1z",
+                                  await reader.read(size))
             self.count += count
             return data
         await super()._pass(link, direction, types.SimpleNamespace(read=read) if direction == "out" else reader,
                             writer, pair)
 
 
-class WithoutSharedLocks(OneServer):
-    """The server does not know the method of a shared acquire, and answers as an earlier release does."""
+class OlderServer(OneServer):
+    """The server does not know the newer methods, and responds to them as an earlier release does."""
 
     links_class = MisspellingLinks
 
@@ -233,6 +290,8 @@ class ShiftedWallClock(OneServer):
     """The wall clock of the server and of the driver can jump. Go reads its clocks without the C library, so for Go
     only that of the server jumps."""
 
+    shifts_driver = True
+
     def __init__(self, case):
         shim, self.shift_file = case.path("shim.so"), case.path("shift")
         source = os.path.join(harness.REPOSITORY, "tests", "e2e", "locks", "wall_clock_shim.c")
@@ -241,11 +300,21 @@ class ShiftedWallClock(OneServer):
             file.write(struct.pack("q", 0))
         env = {"LD_PRELOAD": shim, "WALL_CLOCK_SHIFT_FILE": self.shift_file}
         super().__init__(case, env=env)
-        self.env.update(env)
+        if self.shifts_driver:
+            self.env.update(env)
 
     def fault_shift_wall_clock(self, seconds):
         with open(self.shift_file, "r+b", buffering=0) as file:
             file.write(struct.pack("q", seconds))
+
+
+class Dated(ShiftedWallClock):
+    """A scenario can set the server's date, while the driver keeps the real one."""
+
+    shifts_driver = False
+
+    def fault_set_clock(self, to: datetime.datetime) -> None:
+        self.fault_shift_wall_clock(round(to.timestamp() - time.time()))
 
 
 class AfterSuspend(OneServer):
@@ -382,6 +451,10 @@ class AtFeatureLevel5(OverEtcd):
     feature_level = 5
 
 
+class AtFeatureLevel6(OverEtcd):
+    feature_level = 6
+
+
 class TwoRegions(Deployment):
     """Region a serves the namespace `eu.jobs`, and the client knows only the endpoints of region b."""
 
@@ -404,5 +477,5 @@ class TwoRegions(Deployment):
 BY_NAME = {"server": OneServer, "dead-endpoints": DeadEndpoints, "shifted-wall-clock": ShiftedWallClock,
            "after-suspend": AfterSuspend, "secured": Secured, "agent": BehindAgent, "cluster": OverEtcd,
            "regions": TwoRegions, "foreign-responses": ForeignResponses, "few-descriptors": FewDescriptors,
-           "feature-level-5": AtFeatureLevel5, "without-shared-locks": WithoutSharedLocks, "profile": FromProfile,
-           "standby": AtAStandby}
+           "feature-level-5": AtFeatureLevel5, "feature-level-6": AtFeatureLevel6, "older-server": OlderServer,
+           "profile": FromProfile, "standby": AtAStandby, "dated": Dated, "error-pages": ErrorPages}

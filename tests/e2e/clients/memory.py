@@ -1,11 +1,14 @@
 """The deployment `memory`: the in-memory service of a library's testing package, which runs inside the driver."""
 
+import datetime
+
 from clients import rivals
 
 # These steps and commands need a server, or a service that runs while the driver does not.
 UNSUPPORTED_STEPS = {"cli", "count", "mark", "driver", "clock"}
 UNSUPPORTED_COMMANDS = {"pause", "block"}
 DAY_SECONDS = 86400
+FIRST_DATE = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)  # Of every in-memory service.
 
 
 class InMemory:
@@ -18,6 +21,7 @@ class InMemory:
 
     def __init__(self):
         self.driver = None
+        self.date = FIRST_DATE
 
     @classmethod
     def supports(cls, scenario):
@@ -29,7 +33,7 @@ class InMemory:
                 return value not in UNSUPPORTED_COMMANDS
             return kind not in UNSUPPORTED_STEPS
         deployment = scenario.get("deployment", "server")
-        return deployment == "memory" or deployment == "server" and all(map(is_supported, scenario["steps"]))
+        return deployment in ("memory", "server", "dated") and all(map(is_supported, scenario["steps"]))
 
     def attach(self, driver):
         self.driver = driver
@@ -56,6 +60,10 @@ class InMemory:
 
     def advance(self, seconds):
         self._control("advance", seconds=seconds)
+        self.date += datetime.timedelta(seconds=seconds)
+
+    def fault_set_clock(self, to: datetime.datetime) -> None:
+        self.advance((to - self.date).total_seconds())
 
     def fault_break_lock(self, name):
         self._control("lose", name=name)

@@ -3,6 +3,7 @@
 import os
 import signal
 import time
+from typing import Any
 
 from lib import harness
 
@@ -10,6 +11,15 @@ from lib import harness
 CLEANUP_SECONDS = 15
 # The runtimes of Go and gRPC start a few threads by themselves.
 THREADS_MAX = 40
+
+
+def expand(value: Any) -> Any:
+    """Replaces each table with the keys `repeat` and `times` by the text that it stands for."""
+    if not isinstance(value, dict):
+        return value
+    if value.keys() == {"repeat", "times"}:
+        return value["repeat"] * value["times"]
+    return {key: expand(each) for key, each in value.items()}
 
 
 def matches(value, wanted):
@@ -38,6 +48,7 @@ class Steps:
         self.names = set()  # Of all locks that the steps have mentioned.
 
     def run(self, step):
+        step = expand(step)
         (kind, value), *others = step.items()
         items = step.get("names", [step] if "name" in step else [])
         self.names.update(item if isinstance(item, str) else item["name"] for item in items)
@@ -142,6 +153,17 @@ class Steps:
             response = self.driver.response(*handles)
             check_fields(response, {})
             self.step_call("release", handle=handles.pop(response["id"]))
+
+    def step_compare_slots(self, count: int, name: str) -> None:
+        def call(op: str, **fields: Any) -> dict[str, Any]:
+            return self.driver.result(self.driver.send({"op": op, **fields}))
+        holds = [call("lock", handle=f"slot{slot}", name=name, ttl=60, limit=count) for slot in range(count)]
+        for slot in range(count):
+            call("release", handle=f"slot{slot}")
+        token = call("lock", handle="all slots", name=name, ttl=60, wait=30)["token"]
+        fences = [f"{token}@{hold['slot_fence'].partition('@')[2]}" for hold in holds]
+        self.step_call("slot_fences", handle="all slots", count=count, expect={"fences": [fences]})
+        call("release", handle="all slots")
 
     def step_clock(self, _counts):
         before = time.clock_gettime(time.CLOCK_BOOTTIME)
