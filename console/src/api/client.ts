@@ -64,8 +64,9 @@ export class Api {
     if (status === 401 && key === localStorage.getItem(KEY_ENTRY)) {
       loginEvents.dispatchEvent(new Event("rejected"));
     }
-    const problem = (body ?? {}) as { reason?: string; detail?: string };
-    throw new ApiError(problem.reason ?? UNREACHABLE, problem.detail ?? `HTTP status ${status}`);
+    const problem = (body ?? {}) as { reason?: string; detail?: string; field?: string };
+    const message = problem.detail ?? `HTTP status ${status}`;
+    throw new ApiError(problem.reason ?? UNREACHABLE, message, problem.field);
   }
 
   private async exchange(target: string, request: RequestInit, timeoutMs: number) {

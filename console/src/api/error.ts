@@ -6,6 +6,8 @@ export class ApiError extends Error {
   constructor(
     readonly reason: string,
     message: string,
+    /** The input that the error is about, if the server names one. */
+    readonly field = "",
   ) {
     super(message);
   }

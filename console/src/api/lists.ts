@@ -3,7 +3,7 @@ import { type ListedIdentity, toIdentityPage } from "../logic/identities";
 import { chain, type Source } from "../logic/paging";
 import type { Api } from "./client";
 import { toApiError } from "./error";
-import type { Holder, Lock, Session, Wait } from "./locks";
+import type { Holder, Lock, LockName, Run, Session, Wait } from "./locks";
 import type { Query } from "./query";
 import type { CentralPool, KeyUsage, LeasedPool } from "./quota";
 
@@ -32,6 +32,19 @@ export function waits(api: Api, query: Query): Source<Wait> {
     const page = await api.get("/v1/locks/waits", { ...query, page_token, page_size });
     return { rows: page.waits, next: page.next_page_token };
   };
+}
+
+export type Job = LockName & Run;
+
+/** Lists the last success of each job. The API takes one prefix at a time. */
+export function jobs(api: Api, namespace: string, prefixes: string[]): Source<Job> {
+  return chain(
+    prefixes.map((prefix) => async (page_token, page_size) => {
+      const query = { namespace, prefix, last_only: true, page_token, page_size };
+      const page = await api.get("/v1/locks/runs", query);
+      return { rows: page.runs.map((run) => ({ ...run, namespace })), next: page.next_page_token };
+    }),
+  );
 }
 
 export function sessions(api: Api, query: Query): Source<Session> {

@@ -94,6 +94,15 @@ export interface Lock extends LockName, Holding {
   match?: { waiter?: Waiter };
 }
 
+/** The record of a job's success. */
+export interface Run {
+  resource: string;
+  name: string;
+  key: string;
+  owner: string;
+  succeeded_at?: Timestamp;
+}
+
 export interface LockDescription extends Lock {
   delay_left?: Duration;
   queue: Waiter[];
@@ -101,6 +110,7 @@ export interface LockDescription extends Lock {
   guarantee: Guarantee;
   domain: string;
   region: string;
+  last_success?: Run;
 }
 
 export interface Wait extends LockName {

@@ -13,6 +13,7 @@ export interface GetRoutes {
   "/v1/leader-changes": { changes: admin.LeaderChange[] };
   "/v1/locks/describe": locks.LockDescription;
   "/v1/locks/holders": Paged & { holders: locks.Holder[] };
+  "/v1/locks/runs": Paged & { runs: locks.Run[] };
   "/v1/locks/search": Paged & { locks: locks.Lock[] };
   "/v1/locks/waits": Paged & { waits: locks.Wait[] };
   "/v1/members": { members: admin.Member[] };

@@ -47,10 +47,11 @@ export function TextFilter(props: { parameter: string; label: string; example: s
 export function ChoiceFilter(props: {
   parameter: string;
   label: string;
-  /** The value "" is the default. */
   options: [value: string, label: string][];
+  /** The value if the URL has none. It is "" by default. */
+  fallback?: string;
 }) {
-  const value = useRoute().params[props.parameter] ?? "";
+  const value = useRoute().params[props.parameter] ?? props.fallback ?? "";
   return (
     <label class="field">
       <span>{props.label}</span>

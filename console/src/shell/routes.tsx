@@ -10,6 +10,7 @@ import { Agents } from "../views/agents";
 import { CentralPoolPage } from "../views/central_pool";
 import { Elections } from "../views/elections";
 import { Identities } from "../views/identities";
+import { Jobs } from "../views/jobs";
 import { LeasedPoolPage } from "../views/leased_pool";
 import { LockPage } from "../views/lock";
 import { Locks } from "../views/locks";
@@ -36,6 +37,7 @@ export const SECTIONS: Section[] = [
   { view: "locks", label: "Locks", icon: "lock", page: Locks },
   { view: "waits", label: "Waits", icon: "wait", page: Waits },
   { view: "elections", label: "Elections", icon: "election", page: Elections },
+  { view: "jobs", label: "Jobs", icon: "job", page: Jobs },
   { view: "sessions", label: "Sessions", icon: "session", page: Sessions },
   { view: "agents", label: "Agents", icon: "agent", page: Agents },
   { view: "quota", label: "Quota", icon: "quota", page: Quota },

@@ -2,7 +2,7 @@ import { BreakDialog } from "../actions/break_lock";
 import { ActionButton } from "../actions/host";
 import type { Api } from "../api/client";
 import * as lists from "../api/lists";
-import type { Holder, LockDescription, Transition, Waiter } from "../api/locks";
+import type { Holder, LockDescription, Run, Transition, Waiter } from "../api/locks";
 import { Badge, Card, Empty, Fact, Note, PageHeader, WordBadge } from "../components/layout";
 import { SessionLink } from "../components/link";
 import { Loaded } from "../components/loaded";
@@ -16,6 +16,7 @@ import {
 } from "../components/lock_tables";
 import { type Column, Paged, Table } from "../components/table";
 import { Owner, Text } from "../components/text";
+import { Time, TimeAgo } from "../components/time";
 import { Timeline, type TimelineEvent } from "../components/timeline";
 import { plural } from "../logic/format";
 import type { Page } from "../logic/paging";
@@ -67,6 +68,24 @@ function HolderFacts({ holder, value }: { holder: Holder; value: string }) {
         </Fact>
       ))}
     </dl>
+  );
+}
+
+function LastSuccess({ run }: { run: Run }) {
+  return (
+    <Card title="Last success" hint={run.succeeded_at && <TimeAgo value={run.succeeded_at} />}>
+      <dl class="facts">
+        <Fact label="Time">
+          <Time value={run.succeeded_at} />
+        </Fact>
+        <Fact label="Key">
+          <Text mono value={run.key} />
+        </Fact>
+        <Fact label="Owner">
+          <Owner name={run.owner} />
+        </Fact>
+      </dl>
+    </Card>
   );
 }
 
@@ -172,6 +191,7 @@ function Details({ lock, holders }: { lock: LockDescription; holders: Page<Holde
       )}
       <div class="columns top">
         <div class="stack">
+          {lock.last_success && <LastSuccess run={lock.last_success} />}
           {!lock.sharing && (
             <Card title="Holder">
               {lock.holder ? <HolderFacts holder={lock.holder} value={lock.value} /> : nobody}

@@ -9,6 +9,7 @@ browserTest("each view of an empty server says what to do", async (page) => {
     Locks: "holdfast lock",
     Waits: "Nobody is waiting",
     Elections: "holdfast elect",
+    Jobs: "--once-per",
     Sessions: "holdfast session open",
     Agents: "holdfast agent --sessions",
     Quota: "holdfast quota create",

@@ -18,6 +18,7 @@ import { audited, auditLines, control, Service, settings } from "./lib/service.m
 const service = new Service();
 await service.call("namespaces/create", { name: "payments" });
 for (const name of ["orders/1", "secret/1", "stock/1"]) {
+  await service.runJob(name, "worker-1", "v1");
   await service.acquire(name, "worker-1");
   await service.createCentralPool(`${name}-pool`, 5);
 }
@@ -119,6 +120,8 @@ browserTest(
     await shows(main(page), "names that begin with orders/, stock/");
     await link(page, "Quota").click();
     await lists(page, ["orders/1-pool", "stock/1-pool"]);
+    await link(page, "Jobs").click();
+    await lists(page, ["orders/1", "stock/1"]);
     await visitAll(page);
 
     await page.goto("/ui/lock?name=secret/1");

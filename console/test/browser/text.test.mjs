@@ -18,6 +18,7 @@ const shown = (label) => hostile(label).replace("\u202e", "U+202E");
 
 const service = new Service();
 const name = hostile("name");
+await service.runJob(name, hostile("runner"), hostile("run"));
 await service.campaign(name, hostile("owner"), hostile("value"));
 await service.enqueue(name, hostile("waiter"), { metadata: { key: hostile("metadata") } });
 await service.openSession(hostile("session"));
@@ -42,6 +43,7 @@ browserTest("lists show markup and direction marks as text", async (page) => {
     "/ui/locks": ["name", "owner"],
     "/ui/waits": ["name", "owner", "waiter"],
     "/ui/elections": ["name", "owner", "value"],
+    "/ui/jobs": ["name", "runner", "run"],
     "/ui/sessions": ["session", "host"],
     "/ui/central-pool?name=logins": ["key"],
     "/ui/agents": ["host"],
@@ -61,7 +63,7 @@ browserTest("a hostile name can be searched, linked to and broken", async (page)
   await page.reload();
   await rows(page).getByRole("link").click();
   await page.reload();
-  await showsAsText(main(page), "name", "owner", "value", "waiter");
+  await showsAsText(main(page), "name", "owner", "value", "waiter", "runner", "run");
   await button(page, "Break lock…").click();
   await showsAsText(page.getByRole("dialog"), "name", "owner", "waiter");
   await page.getByLabel("End the lease immediately").check();

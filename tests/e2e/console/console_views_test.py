@@ -11,6 +11,9 @@ class Views(browser.TestCase, agents.TestCase):
     def test_an_empty_server(self):
         self.browse("empty", {"url": browser.url_of(self.server())})
 
+    def test_jobs(self) -> None:
+        self.browse("jobs", {"url": browser.url_of(self.server())})
+
     def test_each_view(self):
         key = self.write("gossip.key", "a-key-that-is-long-enough-for-gossip-0123456789\n")
         os.chmod(key, 0o600)

@@ -109,6 +109,13 @@ export class Service {
     return { granted };
   }
 
+  /** Records a success of the job, and leaves its lock free. */
+  async runJob(resource, owner, key, namespace) {
+    const grant = await this.acquire(resource, owner, { namespace });
+    await this.call("locks/record-run", { ...grant.lease, key, remember: "600s" });
+    await this.release(grant);
+  }
+
   campaign(resource, owner, value) {
     return this.call("elections/campaign", { acquire: { resource, owner, ttl: "600s" }, value });
   }

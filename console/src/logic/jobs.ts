@@ -1,0 +1,14 @@
+import type { ApiError } from "../api/error";
+
+/** Returns the namespace whose jobs are listed if the URL names none. */
+export function firstNamespace(visible: string[]): string {
+  return visible.includes("default") ? "default" : (visible[0] ?? "default");
+}
+
+/** An older server has no route for the list, and a newer one may be at a lower feature level. */
+export function isListUnsupported(error: ApiError | undefined): boolean {
+  return (
+    error?.reason === "FAILED_PRECONDITION" ||
+    (error?.reason === "NOT_FOUND" && error.field === "path")
+  );
+}
