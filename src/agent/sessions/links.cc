@@ -120,7 +120,7 @@ MessageId Links::Send(Identity& identity, const engine::Request& request, Durati
                                deadline,
                                std::holds_alternative<core::Query>(request),
                                is_waiter,
-                               std::visit([](const auto& any) { return LevelOf(any); }, request)};
+                               std::visit([](const auto& any) { return LevelToDecode(any); }, request)};
   return last_message_;
 }
 

@@ -175,6 +175,10 @@ enum class Bug {
   kRevocationForgotten,        // a repeated declaration brings a revoked token back
   kLeaderTrustsStandby,  // the leader takes requests from a node whose identities are outdated
   kReconnectStorm,       // all clients use one node, and discard their connections on any failure
+  kOutageShiftsPeriod,   // a call belongs to the period in which the service first responds
+  kCalendarDayInUtc,     // a calendar period ignores its time zone
+  kTakeoverUsesNextPeriod,  // the check under the lock asks about the current period
+  kCallerOutwaitsRecord,    // a periodic caller waits for ever
   kNeverReturns,         // a displaced holder stays on the node to which it has moved
 };
 

@@ -65,6 +65,9 @@ Status WriteDescribe(const v1::DescribeRequest& request, engine::Reply& reply,
   for (core::TransitionView& transition : resource->transitions) {
     WriteTransition(transition, *response.add_transitions());
   }
+  if (resource->last_success.has_value()) {
+    WriteRun(*resource->last_success, *response.mutable_last_success());
+  }
   response.set_guarantee(static_cast<v1::Guarantee>(resource->guarantee));
   response.set_value(std::move(resource->value));
   WriteHome(reply, response);

@@ -24,6 +24,7 @@ class ClientContext;
 class Holder;
 class Process;
 class Refusal;
+class Run;
 class Share;
 class Waiter;
 }  // namespace holdfast::v1
@@ -82,6 +83,7 @@ void WriteSharing(const std::optional<core::SharingView>& sharing, Message& out)
     out.mutable_sharing()->set_limit(sharing->limit);
   }
 }
+void WriteRun(const core::RunView& view, v1::Run& out);
 void WriteRefusal(const core::Refused& refused, v1::Refusal& out);
 // Writes everything but the process, which only some views have.
 void WriteWaiter(const core::WaiterView& waiter, v1::Waiter& out);

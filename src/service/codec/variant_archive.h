@@ -31,7 +31,7 @@ void WriteVariant(Writer& writer, const std::variant<T...>& variant,
                   std::uint32_t reader_level = core::kFeatureLevelMax) {
   std::visit(
       [&]<typename Message>(const Message& message) {
-        const std::uint32_t added = core::AddedFieldsLevelOf(message);
+        const std::uint32_t added = core::AddedFieldsLevelOf(message, reader_level);
         const std::uint32_t level = added <= reader_level ? added : 0;
         writer(numbers[variant.index()] + (level << kTagBits), message);
         if constexpr (HasAddedFields<Message>) {

@@ -31,6 +31,8 @@ const CommandFacts& FactsOf(const Command& command);
 const char* NameOf(const Command& command);
 // The first feature level at which it may be journaled.
 std::uint32_t LevelOf(const Command& command);
+// Returns the highest feature level of the first release that can decode the command.
+std::uint32_t LevelToDecode(const Command& command);
 // Removes from a change of a namespace the fields that `level` lacks, if they have their defaults.
 // At that level this changes nothing, and it lets a client write back a policy that it has read.
 // It also turns the overrides of a take into plain definitions where `level` lacks them (R11).

@@ -45,6 +45,10 @@ bool HasLongLockName(const Command& command) {
   return subject != nullptr && subject->size() > kShortLockNameBytesMax;
 }
 
+std::uint32_t AddedLevelOf(const Command& command) {
+  return std::visit([](const auto& body) { return AddedFieldsLevelOf(body); }, command.body);
+}
+
 // Returns the feature level that the values in a command need, or 0.
 std::uint32_t LevelOfValues(const Command& command) {
   if (const auto* change = std::get_if<ChangeKeys>(&command.body)) {
@@ -60,7 +64,12 @@ std::uint32_t LevelOfValues(const Command& command) {
   if (const auto* change = std::get_if<ChangeNamespace>(&command.body)) {
     return LatestFieldOf(change->patch).level;
   }
-  return std::visit([](const auto& body) { return AddedFieldsLevelOf(body); }, command.body);
+  if (const auto* check = std::get_if<CheckRun>(&command.body)) {
+    // Its added fields never reach the log. A calendar needs the level all the same, because a
+    // caller has nothing to fall back on when an older node becomes the leader.
+    return check->HasCalendar() ? kCalendarLevel : 0;
+  }
+  return AddedLevelOf(command);
 }
 
 }  // namespace
@@ -103,6 +112,13 @@ std::uint32_t LevelOf(const Command& command) {
                    HasLongLockName(command) ? kLongLockNamesLevel : 0, LevelOfValues(command)});
 }
 
+std::uint32_t LevelToDecode(const Command& command) {
+  // LiftBlock works at every level of the log, but came with the release of level 5.
+  return std::holds_alternative<LiftBlock>(command.body)
+             ? ListBlocks::kFacts.first_level
+             : std::max(LevelOf(command), AddedLevelOf(command));
+}
+
 QueryFacts FactsOf(const Query& query) {
   return std::visit(
       []<typename Any>(const Any& /*query*/) {
@@ -112,7 +128,7 @@ QueryFacts FactsOf(const Query& query) {
       query);
 }
 
-std::uint32_t LevelOf(const Query& query) {
+std::uint32_t LevelToDecode(const Query& query) {
   return std::max(Messages::kQueryLevels[query.index()], FactsOf(query).first_level);
 }
 

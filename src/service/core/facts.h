@@ -94,10 +94,14 @@ constexpr bool IsDeclaredCommand() {
 // A stored message does not say how long it is, so a released one cannot simply gain a field. One
 // that has gained fields defines AddedFieldsLevel(), which returns the feature level of the latest
 // such field that is set, or 0. It is then stored under another tag, which earlier releases reject.
-// service/core/fields.h has the other half.
+// service/core/fields.h has the other half. A response with fields of several levels takes the
+// level of its reader, and ignores the fields above that.
 template <typename Message>
-constexpr std::uint32_t AddedFieldsLevelOf([[maybe_unused]] const Message& message) {
-  if constexpr (requires { message.AddedFieldsLevel(); }) {
+constexpr std::uint32_t AddedFieldsLevelOf([[maybe_unused]] const Message& message,
+                                           [[maybe_unused]] std::uint32_t reader_level = ~0U) {
+  if constexpr (requires { message.AddedFieldsLevel(reader_level); }) {
+    return message.AddedFieldsLevel(reader_level);
+  } else if constexpr (requires { message.AddedFieldsLevel(); }) {
     return message.AddedFieldsLevel();
   } else {
     return 0;

@@ -2,6 +2,7 @@
 // these.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -42,6 +43,13 @@ inline constexpr std::size_t kHoldersShown = 100;
 inline constexpr std::size_t kListPageMax = 1000;
 // The entries that one query may look at. It bounds how long a list can delay commands.
 inline constexpr std::size_t kEntriesExaminedMax = 10'000;
+// With long names or metadata, a page ends early so that it stays within the 4 MiB that gRPC
+// clients accept.
+inline constexpr std::size_t kTextBytesPerPage = std::size_t{512} << 10U;
+
+constexpr std::size_t PageSizeOf(std::uint32_t requested) {
+  return requested == 0 ? 100 : std::min<std::size_t>(requested, kListPageMax);
+}
 
 // Work of one batch beyond its commands: expiries, session drains, forgotten request ids.
 inline constexpr std::size_t kDuePerBatchMax = 4096;

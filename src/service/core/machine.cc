@@ -210,6 +210,12 @@ Done Machine::Run(Context& context, const Origin& /*from*/, const BeginRecovery&
   return {};
 }
 
+ResourceView Machine::Answer(const Look& look, const Describe& query) const {
+  ResourceView view = parts().locks.Answer(look, query);
+  view.last_success = parts().runs.ViewLastSuccess(look, query.resource);
+  return view;
+}
+
 CountsView Machine::Answer(const Look& look, const GetCounts& /*query*/) const {
   const Locks& locks = parts().locks;
   CountsView counts;
@@ -251,9 +257,12 @@ Status Machine::AdmitAt(std::uint32_t level, const Command& command) const {
     const bool is_long = LevelOf(command) == kLongLockNamesLevel && subject != nullptr &&
                          subject->size() > kShortLockNameBytesMax;
     const auto* change = std::get_if<ChangeNamespace>(&command.body);
+    const auto* check = std::get_if<CheckRun>(&command.body);
+    const bool has_calendar = check != nullptr && check->HasCalendar();
     return Error{
         ErrorCode::kUnsupported,
         (is_long             ? "a lock name whose escaped form has more than 255 bytes"
+         : has_calendar ? "a calendar period"
          : change != nullptr ? std::string("a policy with ") + LatestFieldOf(change->patch).name
                              : NameOf(command)) +
             " needs feature level " + std::to_string(LevelOf(command)) +

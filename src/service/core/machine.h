@@ -111,6 +111,8 @@ class Machine {
   Done Run(Context& context, const Origin& from, const BeginRecovery& command);
   CountsView Answer(const Look& look, const GetCounts& query) const;
   static StepDownView Answer(const Look& look, const StepDown& query);
+  // This query concerns two parts.
+  ResourceView Answer(const Look& look, const Describe& query) const;
   void Trace(const Applied& out);
   void Write(Saver& saver) const;
 

@@ -23,7 +23,7 @@ using View = OneOf<ViewList>;
 QueryFacts FactsOf(const Query& query);
 const char* NameOf(const Query& query);
 // The first feature level whose builds know it.
-std::uint32_t LevelOf(const Query& query);
+std::uint32_t LevelToDecode(const Query& query);
 // The resource that it is about, or the prefix of several, and the namespace; null: none, the whole
 // service.
 const std::string* SubjectOf(const Query& query);

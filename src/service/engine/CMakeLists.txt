@@ -1,9 +1,9 @@
 holdfast_module(engine
-  SOURCES admission.cc block_pool.cc embedded_runner.cc engine.cc level_rules.cc recovery.cc shadow.cc
-          snapshots.cc state_timer.cc status.cc waiting.cc watch_hub.cc
+  SOURCES admission.cc block_pool.cc embedded_runner.cc engine.cc level_rules.cc period_checks.cc
+          recovery.cc shadow.cc snapshots.cc state_timer.cc status.cc time_zones.cc waiting.cc watch_hub.cc
   DEPS base codec core journal storage
-  LIBS absl::flat_hash_map absl::hash
-  TESTS block_pool_test.cc take_lane_test.cc engine_test.cc watch_hub_test.cc
+  LIBS absl::flat_hash_map absl::hash absl::strings absl::time
+  TESTS block_pool_test.cc take_lane_test.cc engine_test.cc period_checks_test.cc watch_hub_test.cc
   TEST_DEPS journal_testing)
 
 holdfast_test(holdfast_runner_test

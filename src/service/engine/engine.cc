@@ -136,6 +136,10 @@ void Engine::Propose(FrontId front, Proposal&& proposal, EngineOutput& output) {
     return;
   }
   auto& command = std::get<core::Command>(proposal.request);
+  if (const Status known = period_checks_.CheckTimeZone(command); !known.ok()) {
+    ReplyError(to, known.error(), output);
+    return;
+  }
   core::OmitDefaultPolicyAbove(machine_->feature_level(), command);
   if (Status admitted = machine_->Admit(command); !admitted.ok()) {
     ProposeAboveLevel(to, std::move(command), admitted.error(), output);
@@ -259,6 +263,7 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   const WallTime wall = clock.Wall();
   batch_.wall = std::max(machine_->wall(), wall);
   StampCommands(batch_, wall);
+  period_checks_.Resolve(batch_);
   Encode();
   if (Planted(Bug::kStateTimeBeforeSeal)) {
     early_stamp_ = clock.Now();
@@ -319,6 +324,7 @@ void Engine::Committed() {
 }
 
 void Engine::Answer(EngineOutput& output) {
+  period_checks_.AddTimeLeft(applied_.outcomes);
   for (std::size_t i = 0; i < reply_to_.size(); ++i) {
     Reply(reply_to_[i], std::move(applied_.outcomes[i]), output);
   }

@@ -23,6 +23,7 @@
 #include "service/core/machine.h"
 #include "service/engine/admission.h"
 #include "service/engine/front.h"
+#include "service/engine/period_checks.h"
 #include "service/engine/state_timer.h"
 #include "service/engine/waiting.h"
 #include "service/journal/journal.h"
@@ -49,6 +50,7 @@ struct EngineOptions {
   // Whether batches are compressed once the feature level allows it. That pays where the log is
   // replicated and compacted, but not for a local journal, whose cost is its syncs.
   bool compresses = false;
+  TimeZoneLoader load_time_zone = LoadTimeZone;
 };
 
 // What a front wants of the engine.
@@ -190,6 +192,7 @@ class Engine {
   std::int64_t new_clients_ = 0;  // Since the last call of MeasureFleet.
   Timestamp fleet_measured_at_{};
   Waiting waiting_;
+  PeriodChecks period_checks_{options_.load_time_zone};
   std::vector<QueuedRead> reads_;
   std::vector<QueuedRead> sealed_reads_;  // arrived before the batch in flight was sealed
 

@@ -37,7 +37,7 @@ std::size_t ReservationFor(const engine::Request& request) {
   };
   using Pages =
       core::Types<core::List, core::ListNamespaces, core::ListPools, core::ListCentralPools,
-                  core::ListKeyUsage, core::ListBlocks, core::ListIdentities>;
+                  core::ListKeyUsage, core::ListBlocks, core::ListIdentities, core::ListRuns>;
   return is_one_of(core::Joined<Pages, core::InspectionMessages::Queries>{}) ? kPageBytes : 0;
 }
 

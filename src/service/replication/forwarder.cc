@@ -66,13 +66,7 @@ const core::AgentReport* ReportIn(const Request& request) {
 }
 
 std::uint32_t LevelToDecode(const Request& request) {
-  // LiftBlock works at every level of the log, but came with the release of level 5.
-  if (const auto* command = std::get_if<core::Command>(&request)) {
-    return std::holds_alternative<core::LiftBlock>(command->body)
-               ? core::ListBlocks::kFacts.first_level
-               : core::LevelOf(*command);
-  }
-  return core::LevelOf(std::get<core::Query>(request));
+  return std::visit([](const auto& any) { return core::LevelToDecode(any); }, request);
 }
 
 Error ReceiverTooOldError(const Request& request, std::string_view receiver) {

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "service/core/locks/messages.h"
+#include "service/core/runs/fields.h"
 
 namespace holdfast::core {
 
@@ -406,6 +407,9 @@ void ArchiveAdded(A& a, ResourceView& v, std::uint32_t level) {
   for (TransitionView& transition : v.transitions) {
     a(transition.shared_holders);
   }
+  if (level >= kCalendarLevel) {
+    a(v.last_success);
+  }
 }
 template <typename S>
 void ShowState(S& s, const ResourceView& v) {
@@ -427,6 +431,9 @@ void Show(S& s, const ResourceView& v) {
   }
   s.List("queue", v.queue);
   s.List("transitions", v.transitions);
+  if (v.last_success.has_value()) {
+    s.Inner("last_success", *v.last_success);
+  }
 }
 
 template <typename A>

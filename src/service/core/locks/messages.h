@@ -13,6 +13,7 @@
 #include "holdfast/result.h"
 #include "service/core/facts.h"
 #include "service/core/namespaces/policy.h"
+#include "service/core/runs/messages.h"
 #include "service/core/terms.h"
 
 namespace holdfast::core {
@@ -392,8 +393,9 @@ struct ResourceView {
   std::string value;
   std::optional<SharingView> sharing = {};  // If it is set, `holder` is the oldest.
   std::vector<HolderView> holders = {};     // Only Describe fills it, and only for a shared lock.
+  std::optional<RunView> last_success = {};  // Only Describe fills it.
 
-  std::uint32_t AddedFieldsLevel() const;
+  std::uint32_t AddedFieldsLevel(std::uint32_t reader_level = kCalendarLevel) const;
 };
 
 struct HoldersView {

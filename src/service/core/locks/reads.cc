@@ -8,14 +8,6 @@
 namespace holdfast::core {
 namespace {
 
-// With long names or metadata, a page ends early so that it stays within the 4 MiB that gRPC
-// clients accept.
-constexpr std::size_t kTextBytesPerPage = std::size_t{512} << 10U;
-
-std::size_t PageSizeOf(std::uint32_t requested) {
-  return requested == 0 ? 100 : std::min<std::size_t>(requested, kListPageMax);
-}
-
 // Unlike Holds::View, this says why a lease is being revoked.
 HolderView ViewWithReason(const Holds& holds, const EpochFloors& floors, const Lease& lease,
                           Timestamp as_of) {

@@ -4,7 +4,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "common/base/id.h"
 #include "common/base/time.h"
@@ -15,6 +17,33 @@
 namespace holdfast::core {
 
 inline constexpr std::size_t kRunKeyBytesMax = 256;
+
+// The first feature level with calendar periods and ForgetRun. From it on, a job's last success is
+// also kept after it has expired.
+inline constexpr std::uint32_t kCalendarLevel = 7;
+
+// Schedulers start jobs at whole minutes, each by its own clock. Periods therefore change half a
+// minute earlier, which is as far from those starts as possible.
+inline constexpr Duration kPeriodLead = Seconds(30);
+
+// Returns how early a period of a fixed length begins.
+Duration LeadOfPeriod(Duration period);
+// Returns the nominal start of the period that `time` belongs to, which the lead puts after `time`
+// if that is just before a boundary.
+WallTime StartOfPeriod(WallTime time, Duration period);
+
+enum class Calendar : std::uint8_t { kNone, kDay, kWeek, kMonth };
+constexpr bool EnumInRange(Calendar calendar) {
+  return calendar <= Calendar::kMonth;
+}
+
+// Asks about the period in which a call began. The leader resolves this with its own clock and zone
+// files (engine/period_checks.h), so it is never in the log.
+struct CallPeriod {
+  Duration elapsed{};  // Since the call began.
+  Calendar calendar = Calendar::kNone;
+  std::string time_zone = {};
+};
 
 // Asks whether a job is done, and changes nothing. It is a command all the same, so that whatever
 // would prevent the record refuses the job before it runs: the feature level, the caller's rights,
@@ -32,7 +61,10 @@ struct CheckRun {
   Duration period{};  // 0 means that the caller has chosen the key.
   // The leader's wall clock, which the engine sets. Unlike the time of a batch it may fall.
   WallTime stamp{};
+  std::optional<CallPeriod> call = {};
 
+  bool HasCalendar() const { return call.has_value() && call->calendar != Calendar::kNone; }
+  std::uint32_t AddedFieldsLevel() const { return call.has_value() ? kCalendarLevel : 0; }
   const std::string* Subject() const { return &resource; }
 };
 
@@ -51,6 +83,18 @@ struct RecordRun {
   const std::string* Subject() const { return &resource; }
 };
 
+struct ForgetRun {
+  static constexpr CommandFacts kFacts{.name = "forget_run",
+                                       .at_agent = AtAgent::kForward,
+                                       .caller_holds = Held::kNothing,
+                                       .first_level = kCalendarLevel};
+  std::string resource;
+  std::string key;
+  std::string reason = {};
+
+  const std::string* Subject() const { return &resource; }
+};
+
 struct RunDone {
   std::string key;
   std::string owner;
@@ -63,7 +107,11 @@ struct RunDone {
 struct RunDue {
   std::string key;
   Duration remember{};
+  // The engine adds this to the response for a CallPeriod. With 0, the run is missed.
+  std::optional<Duration> time_left = {};
 
+  bool IsMissed() const { return time_left == Duration{}; }
+  std::uint32_t AddedFieldsLevel() const { return time_left.has_value() ? kCalendarLevel : 0; }
   static bool Succeeded() { return true; }
 };
 
@@ -74,16 +122,47 @@ struct RunRecorded {
   bool Succeeded() const { return recorded; }
 };
 
+struct RunForgotten {
+  bool forgotten = false;
+
+  bool Succeeded() const { return forgotten; }
+};
+
+struct ListRuns {
+  static constexpr QueryFacts kFacts{
+      .name = "list_runs", .at_agent = AtAgent::kForward, .first_level = kCalendarLevel};
+  std::string name_space;
+  std::string prefix = {};
+  bool last_only = false;
+  std::uint32_t page_size = 0;  // 0 means 100.
+  std::string from = {};        // The `next` of the previous page.
+
+  const std::string* Subject() const { return &prefix; }
+};
+
+struct RunView {
+  std::string resource;
+  RunDone run;
+  Duration remaining{};  // It is 0 for a last success that has expired.
+};
+
+struct RunsView {
+  std::vector<RunView> runs;  // By lock, and the oldest first.
+  std::string next;           // The number and the lock of the next record, as NUMBER@LOCK.
+};
+
 Status Check(const CheckRun& command);
 Status Check(const RecordRun& command);
+Status Check(const ForgetRun& command);
+Status Check(const ListRuns& query);
 
 struct RunMessages {
   static constexpr std::uint32_t kPart = 8;
   static constexpr std::uint32_t kFirstLevel = 6;
-  using Commands = Tagged<Tag<2049, CheckRun>, Tag<2050, RecordRun>>;
-  using Outcomes = Tagged<Tag<2049, RunDone>, Tag<2050, RunDue>, Tag<2051, RunRecorded>>;
-  using Queries = Tagged<>;
-  using Views = Tagged<>;
+  using Commands = Tagged<Tag<2049, CheckRun>, Tag<2050, RecordRun>, Tag<2051, ForgetRun>>;
+  using Outcomes = Tagged<Tag<2049, RunDone>, Tag<2050, RunDue>, Tag<2051, RunRecorded>, Tag<2052, RunForgotten>>;
+  using Queries = Tagged<Tag<2049, ListRuns>>;
+  using Views = Tagged<Tag<2049, RunsView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

@@ -1,0 +1,69 @@
+#include "service/engine/time_zones.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <map>
+#include <mutex>
+#include <system_error>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
+
+namespace holdfast::engine {
+namespace {
+
+struct LoadedZone {
+  absl::TimeZone zone;
+  std::filesystem::file_time_type changed_at;
+  std::size_t loads = 0;
+};
+
+// Every part of a zone's name begins with a capital. That excludes paths outside of the database,
+// and its entries such as `localtime`, which differ between machines.
+bool IsZoneName(const std::string& name) {
+  const std::vector<std::string> parts = absl::StrSplit(name, '/');
+  return std::all_of(parts.begin(), parts.end(), [](const std::string& part) {
+    return !part.empty() && absl::ascii_isupper(static_cast<unsigned char>(part.front()));
+  });
+}
+
+std::string ZoneFolder() {
+  const char* folder = std::getenv("TZDIR");  // NOLINT(concurrency-mt-unsafe)
+  return folder != nullptr && *folder == '/' ? folder : "/usr/share/zoneinfo";
+}
+
+}  // namespace
+
+Result<absl::TimeZone> LoadTimeZone(const std::string& name) {
+  if (name == "UTC") {
+    return absl::UTCTimeZone();
+  }
+  static std::mutex mutex;
+  static std::map<std::string, LoadedZone> zones;
+  const std::lock_guard lock(mutex);
+  const std::string folder = ZoneFolder();
+  const std::filesystem::path file = folder + "/" + name;
+  std::error_code error;
+  // Abseil remembers every name for ever, also a wrong one, so it gets only those of files.
+  if (IsZoneName(name) && std::filesystem::is_regular_file(file, error)) {
+    const auto changed_at = std::filesystem::last_write_time(file, error);
+    LoadedZone loaded = zones.contains(name) ? zones[name] : LoadedZone{};
+    // It never reads a name again either, so each version of a file gets another slash.
+    if ((loaded.loads == 0 || loaded.changed_at != changed_at) &&
+        absl::LoadTimeZone(folder + std::string(++loaded.loads, '/') + name, &loaded.zone)) {
+      loaded.changed_at = changed_at;
+      zones[name] = loaded;
+    }
+  }
+  if (const auto found = zones.find(name); found != zones.end()) {
+    return found->second.zone;
+  }
+  const bool has_database = std::filesystem::exists(folder + "/UTC", error);
+  return InvalidArgument("time_zone", "an IANA name such as Europe/London",
+                         has_database ? "the server knows no time zone " + name
+                                      : "the server has no time zones: install tzdata there");
+}
+
+}  // namespace holdfast::engine

@@ -1,0 +1,18 @@
+// Reads time zones from the machine's IANA database, which is in TZDIR or /usr/share/zoneinfo.
+#pragma once
+
+#include <string>
+
+#include "absl/time/time.h"
+#include "holdfast/result.h"
+
+namespace holdfast::engine {
+
+// Returns the zone with this name, or kInvalidArgument. The name may come from a client. A file
+// that has changed is read again, and a name that has been loaded once never fails afterwards.
+// Thread-safe.
+Result<absl::TimeZone> LoadTimeZone(const std::string& name);
+
+using TimeZoneLoader = decltype(&LoadTimeZone);
+
+}  // namespace holdfast::engine
