@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"runtime"
 	"strconv"
 	"strings"
@@ -34,6 +35,11 @@ func (c *Client) acquire(ctx context.Context, name string, o options) (*Lock, *E
 func (c *Client) obtain(ctx context.Context, name string, o options) (*Lock, *Error) {
 	if err := o.checkLock(c, name); err != nil {
 		return nil, err
+	}
+	if o.budget == nil {
+		o.budget = c.beginWait(o.maxWait)
+	} else {
+		o.maxWait = o.budget.left() // Earlier requests of the call have used a part of the wait.
 	}
 	c.warnOfSelfWait(ctx, name, o)
 	var state *lockState
@@ -75,18 +81,17 @@ func sessionEndedError(ended *Error) *Error {
 // only if the waiter loses its place, waits for longer than the namespace allows, or has no limit.
 func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*lockState, *Error) {
 	o.awaitCleanup(ctx, name)
-	start, connectBy := c.waitClock(), c.now()+c.timeout
+	budget, start := o.budget, c.waitClock()
 	// A waiter for which no file descriptor is free asks without a wait in every other round.
-	polls := false
+	polls, uncertain := false, false
 	for failures := 0; ; o.awaitCleanup(ctx, name) {
-		left := longer(o.maxWait-(c.waitClock()-start).Truncate(time.Millisecond), 0)
+		left := budget.left()
 		wait := shorter(left, time.Duration(c.waitMax.Load()))
 		if polls {
 			wait = 0
 		}
 		a := c.newAcquisition(name, o, wait)
-		call := a.call()
-		call.connectBy = connectBy
+		call := a.callWithin(shorter(budget.retryTime(start), wait+c.timeout))
 		lock, err := a.run(ctx, call)
 		if err == nil {
 			return lock, nil
@@ -97,16 +102,13 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 			}
 			return nil, ended
 		}
-		if call.arrived {
-			connectBy = 0
-		}
-		polled := polls
+		uncertain = uncertain || call.uncertain && !err.refusal
 		if polls = err.noDescriptor && wait > 0; polls {
 			continue
 		}
 		switch {
-		case polled && left > 0 && err.transient() && (err.noDescriptor || connectBy == 0):
-			connectBy = 0
+		case left > 0 && err.transient() && !budget.endedAtDeadline(err):
+			// If the wait is over, a last round without one tells a held lock from an outage.
 		case err.Code == codeInvalidArgument && err.Field == "wait" && wait > 0:
 			c.waitMax.Store(int64(parseWaitMax(err.Limit, wait)))
 			continue
@@ -116,16 +118,19 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 			if err.Code == codeWaitTimeout {
 				continue
 			}
-		case o.hasLostItsPlace(err) && c.waitClock()-start < o.maxWait-requeuePause:
+		case o.hasLostItsPlace(err) && budget.left() > requeuePause:
 			failures = 0
-		case o.maxWait == never && o.outlasts(err, connectBy == 0):
-			connectBy = 0
+		case budget.limit == never && budget.left() > 0 && o.outlastsRefusal(err):
+		case err.Code == codeHeld && o.maxWait > 0:
+			return nil, err.withCode(codeWaitTimeout)
+		case err.transient() && uncertain:
+			return nil, err.withCode(codeUnknownOutcome)
 		default:
 			return nil, err
 		}
 		failures++
 		pause := longer(backoff(failures, requeuePause, time.Second), shorter(err.RetryAfter, time.Second))
-		sleep(ctx, shorter(pause, left))
+		sleep(ctx, shorter(pause, budget.left()))
 	}
 }
 
@@ -139,11 +144,11 @@ func (o options) hasLostItsPlace(err *Error) bool {
 	return err.Code == codeCancelled || err.Code == codeEnded || err.Code == codeSessionEnded && o.session == nil
 }
 
-// outlasts reports whether a caller without a time limit should try again after err.
-func (o options) outlasts(err *Error, hasArrived bool) bool {
+// outlastsRefusal reports whether a caller without a time limit should try again after err.
+func (o options) outlastsRefusal(err *Error) bool {
 	isCampaign := o.campaign != nil
 	if !err.refusal {
-		return err.transient() && (hasArrived || isCampaign)
+		return false
 	}
 	switch err.Code {
 	case codeCancelled, codeEnded:
@@ -201,7 +206,7 @@ func (c *Client) newAcquisition(name string, o options, wait time.Duration) *acq
 
 func (a *acquisition) call() *call {
 	c, wait := a.client, time.Duration(a.message.Wait)
-	call := &call{operation: "locks/acquire", ownsLease: true, wait: wait, until: c.now() + wait + c.timeout}
+	call := &call{operation: "locks/acquire", ownsLease: true, wait: wait}
 	if a.options.campaign != nil {
 		call.operation = "elections/campaign"
 	} else if a.options.mode.shared {
@@ -222,16 +227,30 @@ func (a *acquisition) call() *call {
 		switch {
 		case err != nil:
 			// A server that shuts down responds like this to a waiter, which keeps its place.
-			a.mayBeQueued = a.mayBeQueued || wait > 0 && err.Code == codeUnavailable
+			a.mayBeQueued = a.mayBeQueued || wait > 0 && r.status == http.StatusServiceUnavailable
 			return err
 		case a.result.Granted != nil:
 			return nil
-		case a.result.Refused == nil:
-			return errInvalidResponse()
 		case a.result.Refused.Code == wire.RefusalCodeSuperseded:
 			return newError(codeUnknownOutcome, "a delayed attempt took the place of this one")
 		}
 		return refusalError(a.message.Resource, a.result.Refused)
+	}
+	return call
+}
+
+// callWithin returns the call as a part of the caller's wait.
+func (a *acquisition) callWithin(retryTime time.Duration) *call {
+	call, budget := a.call(), a.options.budget
+	budget.govern(call, retryTime)
+	body := call.body
+	call.body = func() any {
+		// An outage uses up the wait, but a request that the service may know must not change (rule C5).
+		if !call.uncertain && !a.mayBeQueued {
+			call.wait = shorter(call.wait, longer(budget.left(), time.Millisecond))
+			a.message.Wait = wire.Duration(call.wait)
+		}
+		return body()
 	}
 	return call
 }
@@ -247,7 +266,7 @@ func (a *acquisition) run(ctx context.Context, call *call) (*lockState, *Error) 
 	}
 	c.watermark.finish(a.sequence)
 	if err != nil && a.options.mode.shared {
-		err = explainOldService("a shared lock", err)
+		err = explainOldService("a shared lock", 6, err)
 	}
 	if err != nil {
 		return nil, err

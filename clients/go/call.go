@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -46,7 +45,8 @@ type call struct {
 	onFailure func(*Error)
 
 	until      time.Duration // The call fails at this time.
-	connectBy  time.Duration // If it is set, the call also fails at this time unless it has arrived.
+	budget     *waitBudget   // The wait of which the call is a part, or nil.
+	retryUntil time.Duration // With a budget, no retry begins after this time.
 	wait       time.Duration // How long the server may keep each attempt waiting.
 	timeout    time.Duration // The limit of an attempt beyond wait. The default is attemptTimeout.
 	persistent bool          // Every error is retried, up to the last moment (rule C9).
@@ -81,7 +81,7 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 			return call.interrupted(err)
 		}
 		now := c.now()
-		if now >= call.limit() {
+		if now >= call.until || last != nil && now >= call.limit() {
 			if last == nil {
 				last = newError(codeUnavailable, "%s: no time was left for an attempt", call.operation)
 			}
@@ -91,7 +91,8 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 		if err == nil || err.refusal {
 			return err
 		}
-		if ctx.Err() != nil {
+		// A refusal of credentials must not become a missed deadline, which FailOpen would admit.
+		if ctx.Err() != nil && err.Code != codeUnauthenticated && err.Code != codePermissionDenied {
 			continue
 		}
 		last = err
@@ -120,7 +121,10 @@ func (c *Client) send(ctx context.Context, call *call) *Error {
 		left := call.limit() - c.now()
 		pause := call.pause(failures-len(c.endpoints.all)+1, err.RetryAfter, left)
 		if pause >= left && !call.persistent {
-			return call.failed(err)
+			if !call.isWaiting() {
+				return call.failed(err)
+			}
+			pause = shorter(left, time.Second) // A wait is never given up early.
 		}
 		sleep(ctx, pause)
 	}
@@ -134,12 +138,15 @@ func (call *call) givesUpAfter(err *Error) bool {
 	case err.noDescriptor:
 		return call.wait > 0 // The waiter goes on without a connection of its own.
 	}
-	return !err.transient() || isSimulatedOutage(err) && !call.arrived
+	return !err.transient() || isSimulatedOutage(err) && !call.arrived && !call.isWaiting()
 }
 
+func (call *call) isWaiting() bool { return call.budget != nil && call.budget.left() > 0 }
+
+// limit returns the time at which the retries end.
 func (call *call) limit() time.Duration {
-	if call.connectBy != 0 && !call.arrived {
-		return shorter(call.until, call.connectBy)
+	if call.budget != nil {
+		return call.retryUntil
 	}
 	return call.until
 }
@@ -233,7 +240,7 @@ func (c *Client) attempt(ctx context.Context, call *call, sent time.Duration) *E
 	response, ioErr := c.exchange(attemptCtx, cancel, call, r)
 	if ioErr == nil && response.isForeign(body) {
 		response.closeConnection()
-		ioErr = errors.New("the response belongs to another request")
+		ioErr = errors.New("the response has status 200, but belongs to another request")
 	}
 	if ioErr != nil {
 		err = c.transportError(r, ioErr)
@@ -346,71 +353,4 @@ func (r *response) isForeign(requestBody []byte) bool {
 	got, want := subjectOf(r.body), subjectOf(requestBody)
 	return got.RequestID != "" && got.RequestID != want.RequestID ||
 		got.Resource != "" && lockname.Decode(got.Resource) != lockname.Decode(want.Resource)
-}
-
-// decode stores the body of a successful response in *result, or returns the response's error.
-func decode[T any](r *response, result *T) *Error {
-	if r.status != http.StatusOK {
-		return responseError(r)
-	}
-	var decoded *T
-	if json.Unmarshal(r.body, &decoded) != nil || decoded == nil {
-		return errInvalidResponse()
-	}
-	*result = *decoded
-	return nil
-}
-
-// errInvalidResponse does not quote the response, which may contain a lease ID.
-func errInvalidResponse() *Error {
-	return newError(codeUnknownOutcome, "the response is not a valid Holdfast message")
-}
-
-var codeOfStatus = map[int]string{
-	http.StatusUnauthorized:       codeUnauthenticated,
-	http.StatusForbidden:          codePermissionDenied,
-	http.StatusNotFound:           codeNotFound,
-	http.StatusRequestTimeout:     codeUnavailable,
-	http.StatusConflict:           codeUnsupported,
-	http.StatusTooManyRequests:    codeOverloaded,
-	http.StatusServiceUnavailable: codeUnavailable,
-}
-
-// responseError returns the error of a response whose status is not 200.
-func responseError(r *response) *Error {
-	var problem wire.Problem
-	if json.Unmarshal(r.body, &problem) != nil || problem.Reason == "" {
-		problem = wire.Problem{Detail: fmt.Sprintf("the response has status %d and is not from Holdfast", r.status)}
-	}
-	problem.Status = int32(r.status)
-	err := problemError(problem)
-	if seconds, parseErr := strconv.ParseUint(r.header.Get("Retry-After"), 10, 31); parseErr == nil && err.RetryAfter == 0 {
-		err.RetryAfter = time.Duration(seconds) * time.Second
-	}
-	err.advice = parseRetryAdvice(r.header.Get(retryHereHeader))
-	return err
-}
-
-func problemError(problem wire.Problem) *Error {
-	status := int(problem.Status)
-	code, known := codeOfStatus[status]
-	switch {
-	case status == http.StatusServiceUnavailable && problem.Reason == "":
-		// A proxy may respond with 503 after it has forwarded the request.
-		code = codeUnknownOutcome
-	case known:
-	case status >= 300 && status < 400:
-		code = codeUnavailable
-	case status >= 400 && status < 500:
-		code = codeInvalidArgument
-	default:
-		code = codeUnknownOutcome
-	}
-	return &Error{
-		Code:       code,
-		Message:    problem.Detail,
-		Field:      problem.Field,
-		Limit:      problem.Limit,
-		RetryAfter: time.Duration(problem.RetryAfter),
-	}
 }

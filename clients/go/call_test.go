@@ -32,9 +32,9 @@ func TestLeaderHintAndHome(t *testing.T) {
 	standby.on("locks/describe", func(e *exchange) {
 		e.writer.Header().Set("Holdfast-Leader", leader.address)
 		e.writer.Header().Set("Holdfast-Home", "shop@west")
-		e.reply("{}")
+		free(e)
 	})
-	leader.on("locks/describe", unavailable, replying("{}"))
+	leader.on("locks/describe", unavailable, free)
 	client := leader.client(Config{Endpoints: []string{standby.address, leader.address}})
 	for i := 0; i < hintsToFollow+2; i++ {
 		must(t, describe(client))
@@ -112,7 +112,7 @@ func TestAllowDecisions(t *testing.T) {
 		func(e *exchange) { e.fail(429, `{"reason": "EMPTY", "retry_after": "10s"}`) },
 		func(e *exchange) {
 			e.writer.Header().Set("Retry-After", "2")
-			e.fail(503, `{"reason": "UNAVAILABLE", "type": "x#temporary-reduced-capacity"}`)
+			e.fail(503, `{"reason": "UNAVAILABLE", "type": "https://iana.org/assignments/http-problem-types#temporary-reduced-capacity"}`)
 		})
 	client := m.client(Config{})
 	for _, want := range []Decision{
@@ -202,7 +202,6 @@ func TestFailureRetiresAllConnections(t *testing.T) {
 	for _, failure := range []func(*exchange){unavailable, func(e *exchange) { e.fail(502, "<html>") }} {
 		m := newMock(t)
 		proceed := make(chan struct{})
-		free := replying(`{"resource": "job", "state": "FREE"}`)
 		held := func(e *exchange) { <-proceed; free(e) }
 		m.on("locks/describe", held, held, failure, free)
 		client := m.client(Config{})

@@ -41,7 +41,7 @@ func (c *Client) cleanUp(
 			call.read = func(r *response) *Error {
 				err := read(r)
 				// The service never accepts this request, so it cannot have accepted the acquire
-				// either. A proxy's error names no field, and is retried.
+				// either.
 				if err != nil && err.Code == codeInvalidArgument && err.Field != "" {
 					err.refusal = true
 				}

@@ -112,7 +112,7 @@ func TestFirstToken(t *testing.T) {
 func acceptingToken(token string) func(*exchange) {
 	return func(e *exchange) {
 		if e.Header.Get("Authorization") == "Bearer "+token {
-			e.reply("{}")
+			free(e)
 		} else {
 			e.fail(401, `{"reason": "UNAUTHENTICATED"}`)
 		}

@@ -42,7 +42,7 @@ func (p *pool) idleSockets() (sockets []net.Conn) {
 
 func TestRequestsShareAConnectionUntilItHasBeenIdleForTooLong(t *testing.T) {
 	m := newMock(t)
-	m.on("locks/describe", func(e *exchange) { e.stream(); e.reply("{}") }) // The body comes in chunks.
+	m.on("locks/describe", func(e *exchange) { e.stream(); free(e) }) // The body comes in chunks.
 	client := m.client(Config{})
 	begin := time.Now()
 	must(t, describe(client))

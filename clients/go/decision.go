@@ -88,9 +88,6 @@ func decideWithoutService(allowed bool, reason string) Decision {
 func readDecision(r *response) (Decision, *Error) {
 	var body wire.AllowResponse
 	err := decode(r, &body)
-	if err == nil && !body.Allowed {
-		return Decision{}, errInvalidResponse()
-	}
 	if err != nil {
 		reason := refusalReason(r)
 		if reason == "" || json.Unmarshal(r.body, &body) != nil {
@@ -133,8 +130,8 @@ func readResults(messages []*wire.AllowResult) *[]PoolResult {
 
 // refusalReason returns "" unless the response is a refusal. A 503 can also be an error.
 func refusalReason(r *response) string {
-	var problem wire.Problem
-	if r.status == http.StatusOK || json.Unmarshal(r.body, &problem) != nil {
+	problem, ok := problemOf(r)
+	if !ok {
 		return ""
 	}
 	if r.status == http.StatusTooManyRequests || strings.HasSuffix(problem.Type, "#temporary-reduced-capacity") {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/holdfast/internal/wire"
 )
 
 // ordersOf returns the number of different orders among many clients with these settings.
@@ -82,17 +84,17 @@ func TestReturnsBecomeRarerWhileTheFirstEndpointIsDown(t *testing.T) {
 
 func TestOnlyASuccessfulRenewalReturnsToTheFirstEndpoint(t *testing.T) {
 	first, other := newMock(t), newMock(t)
-	first.on("locks/describe", unavailable, replying("{}"))
+	first.on("locks/describe", unavailable, free)
 	postpone := func(e *exchange) { e.fail(503, `{"reason": "UNAVAILABLE", "retry_after": "3600s"}`) }
-	first.on("locks/renew", postpone, replying("{}"))
-	other.on("locks/describe", replying("{}"))
-	other.on("locks/renew", replying("{}"))
+	first.on("locks/renew", postpone, replying(renewedBody))
+	other.on("locks/describe", free)
+	other.on("locks/renew", replying(renewedBody))
 	client := first.client(Config{Endpoints: []string{first.address, other.address}})
 	// This returns the number of renewals and other calls that the first endpoint has had.
 	renewAfterAnHour := func(timeLeft time.Duration) string {
 		first.advance(time.Hour)
-		var result struct{}
-		renewal := newCall(client, "locks/renew", result, &result)
+		var result wire.RenewResponse
+		renewal := newCall(client, "locks/renew", wire.RenewRequest{}, &result)
 		renewal.mayReturn, renewal.until = true, first.now()+timeLeft
 		must(t, client.send(context.Background(), renewal).orNil())
 		must(t, describe(client))
@@ -106,7 +108,6 @@ func TestOnlyASuccessfulRenewalReturnsToTheFirstEndpoint(t *testing.T) {
 
 func TestFailureLeavesTheConnectionsToOtherEndpoints(t *testing.T) {
 	first, other := newMock(t), newMock(t)
-	free := replying("{}")
 	first.on("locks/describe", func(e *exchange) { e.fail(429, `{"reason": "OVERLOADED"}`) }, free)
 	other.on("locks/describe", free, unavailable)
 	client := first.client(Config{Endpoints: []string{first.address, other.address}})

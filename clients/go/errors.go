@@ -35,9 +35,12 @@ var (
 	ErrNotFound = errors.New("holdfast: not found")
 	// ErrUnsupported means that the service lacks a feature.
 	ErrUnsupported = errors.New("holdfast: unsupported")
-	// ErrRunNotRecorded means that the job of [Client.RunOnce] has succeeded, but may run again
-	// because the service has not confirmed its record. The error wraps the reason.
+	// ErrRunNotRecorded means that the job of [Client.RunOnce] has returned nil, but may run again.
+	// Either its context had ended, or the service has not confirmed its record. The error wraps the reason.
 	ErrRunNotRecorded = errors.New("holdfast: run not recorded")
+	// ErrRunMissed means that [Client.RunOnce] could not start its job in time for its period. The
+	// error also matches [ErrHeld], and wraps the last outage if there was one.
+	ErrRunMissed = errors.New("holdfast: run missed")
 )
 
 const (
@@ -58,6 +61,7 @@ const (
 	codePermissionDenied = "PERMISSION_DENIED"
 	codeQueueFull        = "QUEUE_FULL"
 	codeReleased         = "RELEASED"
+	codeRunMissed        = "RUN_MISSED"
 	codeSessionEnded     = "SESSION_ENDED"
 	codeStateFull        = "STATE_FULL"
 	codeTenantLimit      = "TENANT_LIMIT"
@@ -79,6 +83,7 @@ var sentinelOfCode = map[string]error{
 	codeOverloaded:       ErrUnavailable,
 	codePermissionDenied: ErrPermissionDenied,
 	codeReleased:         ErrReleased,
+	codeRunMissed:        ErrRunMissed,
 	codeUnauthenticated:  ErrUnauthenticated,
 	codeUnavailable:      ErrUnavailable,
 	codeUnknownOutcome:   ErrUnknownOutcome,
@@ -89,8 +94,8 @@ var sentinelOfCode = map[string]error{
 // Error is the type of the errors that this package returns.
 type Error struct {
 	// Code is a code from the service's list of errors and refusals, such as "HELD" or
-	// "UNAVAILABLE". The library adds "LOST", "RELEASED", "CLOSED" and "NOT_RECORDED". If the
-	// caller's context has ended, the code is "CANCELLED" or "DEADLINE_EXCEEDED".
+	// "UNAVAILABLE". The library adds "LOST", "RELEASED", "CLOSED", "NOT_RECORDED" and
+	// "RUN_MISSED". If the caller's context has ended, the code is "CANCELLED" or "DEADLINE_EXCEEDED".
 	Code string
 	// Message explains the error to people. Its wording may change.
 	Message string
@@ -110,6 +115,8 @@ type Error struct {
 	QueueLength int
 	// RetryAfter is the time after which a new request may succeed, or 0 if that is unknown.
 	RetryAfter time.Duration
+	// Key names the period of a missed run, or is "" if the service has never said which it is.
+	Key string
 
 	refusal      bool
 	noDescriptor bool // The process could not open a connection, which says nothing about the endpoint.
@@ -125,7 +132,7 @@ func (e *Error) Is(target error) bool {
 	if target == ErrRefused {
 		return e.refusal
 	}
-	return target != nil && target == sentinelOfCode[e.Code]
+	return target != nil && target == sentinelOfCode[e.Code] || target == ErrHeld && e.Code == codeRunMissed
 }
 
 // Unwrap returns the error that caused this one, or nil.
@@ -161,13 +168,14 @@ func invalidArgument(field, limit, format string, args ...any) *Error {
 	return err
 }
 
-// explainOldService treats a service that lacks a feature's route like one that lacks its level.
-func explainOldService(feature string, err *Error) *Error {
-	if err.Code != codeUnsupported && (err.Code != codeNotFound || err.Field != "path") {
+// explainOldService says what a feature needs, if err means that the service lacks it.
+func explainOldService(feature string, level int, err *Error) *Error {
+	if err.Code != codeUnsupported {
 		return err
 	}
-	return newError(codeUnsupported,
-		"%s needs feature level 6, and servers and agents newer than 0.2.0: %s", feature, err.Message)
+	lastWithout := map[int]string{6: "0.2.0", 7: "0.3.0"}[level]
+	return newError(codeUnsupported, "%s needs feature level %d, and servers and agents newer than %s: %s",
+		feature, level, lastWithout, err.Message)
 }
 
 // contextError returns nil while ctx has not ended.

@@ -64,8 +64,8 @@ func (c *Client) WithLock(ctx context.Context, name string, work func(ctx contex
 // acquisition. Prefer [Client.WithLock], which cannot forget the release.
 //
 // Lock waits in the lock's queue until ctx ends, unless [MaxWait] or [NoWait] says otherwise. It
-// keeps waiting during an outage, but fails after [Config.Timeout] if it has never reached the
-// service. A call that fails leaves no lock and no place in the queue behind.
+// keeps waiting during an outage, even if it has never reached the service, and then logs one
+// warning. A call that fails leaves no lock and no place in the queue behind.
 //
 // Locks are not reentrant. A second call for the same name waits for the first lock's release.
 // If both are [Shared], it queues behind any writer that waits for the first.
@@ -239,12 +239,6 @@ func (l *lockState) renewLease(ctx context.Context, ttl, until time.Duration) (r
 	var result wire.RenewResponse
 	message := wire.RenewRequest{Namespace: l.client.namespace, Resource: l.resource, LeaseID: l.leaseID}
 	call := newCall(l.client, "locks/renew", message, &result)
-	call.read = func(r *response) *Error {
-		if err := decode(r, &result); err != nil || result.Renewed != nil || result.NotRenewed != nil {
-			return err
-		}
-		return errInvalidResponse()
-	}
 	if err := l.sendRenewal(ctx, call, ttl, until); err != nil {
 		return renewal{}, err
 	}

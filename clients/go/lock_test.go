@@ -143,11 +143,6 @@ func TestUnlimitedWaitOutlastsOnlyTemporaryRefusals(t *testing.T) {
 	failsWith(t, err, "QUEUE_FULL", ErrRefused)
 }
 
-func TestUnlimitedWaitFailsIfTheServiceWasNeverReached(t *testing.T) {
-	_, err := newMock(t).impatientClient(Config{Endpoints: []string{deadAddress(t)}}).Lock(ctx, "job")
-	failsWith(t, err, "UNAVAILABLE", ErrUnavailable)
-}
-
 func TestCancelledAcquireIsWithdrawn(t *testing.T) {
 	m := newMock(t)
 	m.on("locks/acquire", (*exchange).hang, granting)

@@ -84,7 +84,7 @@ func (c *Client) acquireAll(ctx context.Context, names []string, items []LockIte
 		return nil, err
 	}
 	set := &LockSet{byName: map[string]*Lock{}}
-	start, maxWait := c.waitClock(), o.maxWait
+	o.budget = c.beginWait(o.maxWait)
 	// The loss of an earlier lock ends the wait. All locks share one context, because a new context
 	// of the whole set for each lock would take quadratic time.
 	waitCtx, cancel := withCancelCause(ctx)
@@ -101,9 +101,6 @@ func (c *Client) acquireAll(ctx context.Context, names []string, items []LockIte
 		c.unlock()
 		if !lock.Held() {
 			break
-		}
-		if maxWait != never {
-			o.maxWait = longer(maxWait-(c.waitClock()-start), 0)
 		}
 	}
 	if len(set.locks) > 0 {

@@ -56,7 +56,11 @@ type exchange struct {
 
 func (e *exchange) reply(body string) { io.WriteString(e.writer, body) }
 
+// fail sends an error of Holdfast's own if the body has a reason, and otherwise the page of a proxy.
 func (e *exchange) fail(status int, body string) {
+	if strings.Contains(body, `"reason"`) && !strings.Contains(body, `"type"`) {
+		body = `{"type": "urn:problem-type:holdfast:x", ` + body[1:]
+	}
 	e.writer.WriteHeader(status)
 	e.reply(body)
 }
@@ -88,6 +92,8 @@ func (e *exchange) resource() any {
 func replying(body string) func(*exchange) { return func(e *exchange) { e.reply(body) } }
 
 func refusing(code string) func(*exchange) { return replying(`{"refused": {"code": "` + code + `"}}`) }
+
+var free = replying(`{"resource": "job", "state": "FREE"}`)
 
 func granting(e *exchange) { e.grant(false) }
 
@@ -127,7 +133,8 @@ func newUnstartedMock(t *testing.T) *mock {
 		"locks/renew":         replying(renewedBody),
 		"locks/release":       replying(`{"released": true}`),
 		"locks/cancel":        replying(`{"outcome": "WAITER_REMOVED"}`),
-		"locks/describe":      replying(`{"resource": "job", "state": "FREE"}`),
+		"locks/describe":      free,
+		"locks/check-period":  replying(`{"due": {"key": "k", "remember": "7200s", "time_left": "5000s"}}`),
 		"locks/check-run":     replying(`{"due": {"key": "k", "remember": "60s"}}`),
 		"locks/record-run":    replying(`{"recorded": true}`),
 		"elections/campaign":  granting,

@@ -20,8 +20,9 @@ type options struct {
 	mode         mode
 
 	// The method sets these fields, and no Option does.
-	scoped   bool    // The library knows when the work ends.
-	campaign *string // The value to proclaim, or nil for a plain lock.
+	scoped   bool        // The library knows when the work ends.
+	campaign *string     // The value to proclaim, or nil for a plain lock.
+	budget   *waitBudget // It is nil until the call has begun to wait.
 }
 
 // TTL sets how long a lease lasts without a renewal, and so how long a holder that has died blocks
@@ -32,8 +33,9 @@ func TTL(ttl time.Duration) Option { return func(o *options) { o.ttl = ttl } }
 // earlier. The default is 0.
 func StopTime(stopTime time.Duration) Option { return func(o *options) { o.stopTime = stopTime } }
 
-// MaxWait limits the wait for a lock. After that time, the call fails with [ErrHeld]. By default, a
-// call waits for as long as its context allows.
+// MaxWait limits the wait for a lock, and for the service during an outage. It counts from the start
+// of the call. After that time, the call fails with [ErrHeld], or with the error of the outage. By
+// default, a call waits for as long as its context allows.
 //
 // Unlike a deadline of the context, MaxWait does not limit the work under the lock.
 func MaxWait(wait time.Duration) Option {

@@ -104,7 +104,7 @@ func TestTurnIsBeforeTheDeadlineAndCloseEndsItsSleep(t *testing.T) {
 func TestOutagePolicyAlsoOverrulesAnAgentButNotAnOverload(t *testing.T) {
 	m := newMock(t)
 	client := m.client(Config{})
-	refusing := failing(503, `{"reason": "NO_LEASE", "type": "x#temporary-reduced-capacity"}`)
+	refusing := failing(503, `{"reason": "NO_LEASE", "type": "https://iana.org/assignments/http-problem-types#temporary-reduced-capacity"}`)
 	uncounted := replying(`{"allowed": true, "counted": false, "reason": "UNAVAILABLE"}`)
 	for _, test := range []struct {
 		handler func(*exchange)
@@ -117,7 +117,7 @@ func TestOutagePolicyAlsoOverrulesAnAgentButNotAnOverload(t *testing.T) {
 		{uncounted, FailClosed, "false UNAVAILABLE false"},
 		{(*exchange).drop, FailOpen, "true UNAVAILABLE false"},
 		{failing(429, `{"reason": "OVERLOADED"}`), FailOpen, "false OVERLOADED true"},
-		{failing(429, "<html>"), FailOpen, "false OVERLOADED false"},
+		{failing(429, "<html>"), FailOpen, "true UNAVAILABLE false"},
 	} {
 		m.on("allow", test.handler)
 		d := mustAllow(t, client, OnUnavailable(test.policy))

@@ -110,9 +110,6 @@ func (c *Client) requestSession(ctx context.Context, o options) (*wire.OpenSessi
 		if err := decode(r, &result); err != nil || result.Opened != nil {
 			return err
 		}
-		if result.Refused == nil {
-			return errInvalidResponse()
-		}
 		code := strings.TrimPrefix(string(result.Refused.Reason), "OPEN_")
 		return &Error{Code: code, Message: "the session was refused", Limit: result.Refused.Limit, refusal: true}
 	}

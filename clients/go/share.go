@@ -1,6 +1,9 @@
 package holdfast
 
-import "example.com/holdfast/internal/wire"
+import (
+	"example.com/holdfast/internal/lockname"
+	"example.com/holdfast/internal/wire"
+)
 
 const maxLimit = 1_000_000
 
@@ -70,6 +73,23 @@ func (l *Lock) Slot() (slot int, ok bool) {
 // SlotFence returns the holder's own token and its slot, such as "42@gpus/3", for a guard of the
 // thing that the slot stands for. It returns "" without a slot.
 func (l *Lock) SlotFence() string { return l.slotFence }
+
+// SlotFences returns the fences of the slots 0 to count-1 with the token of this exclusive lock, such
+// as "42@gpus/0". Guards compare names exactly, so to pause a semaphore whose resources are guarded
+// by slot, present each fence to its guard before the work begins. The count is from 1 to 1,000,000.
+func (l *Lock) SlotFences(count int) ([]string, error) {
+	if count < 1 || count > maxLimit {
+		return nil, invalidArgument("count", "1 to 1000000", "count is %d", count)
+	}
+	if l.Shared() {
+		return nil, invalidArgument("shared", "an exclusive lock", "a shared holder cannot fence the slots of others")
+	}
+	fences := make([]string, count)
+	for slot := range fences {
+		fences[slot] = lockname.SlotFence(l.token, l.name, slot)
+	}
+	return fences, nil
+}
 
 // mode is how a lock is requested. The zero value is exclusive, and nil stands for an absent option.
 type mode struct {

@@ -236,3 +236,14 @@ func TestFenceHelpersCanUseASlot(t *testing.T) {
 	equal(t, failsWith(t, reader.FenceSlotRequest(&request), "INVALID_ARGUMENT").Field, "slot")
 	equal(t, failsWith(t, reader.FenceTx(ctx, &tx, FenceSlot()), "INVALID_ARGUMENT").Field, "slot")
 }
+
+func TestSlotFencesHaveTheTokenOfTheExclusiveHolder(t *testing.T) {
+	lock := mustLock(t, newMock(t).client(Config{}), "GPU")
+	fences, err := lock.SlotFences(2)
+	must(t, err)
+	equal(t, fmt.Sprint(fences), "[1@%47%50%55/0 1@%47%50%55/1]")
+	for _, count := range []int{0, maxLimit + 1} {
+		_, err = lock.SlotFences(count)
+		equal(t, failsWith(t, err, "INVALID_ARGUMENT").Field, "count")
+	}
+}

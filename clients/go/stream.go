@@ -17,6 +17,9 @@ const (
 	streamPause  = 50 * time.Millisecond
 )
 
+// ownEvents has the names of the events with which a stream from Holdfast can begin.
+var ownEvents = map[string]bool{"started": true, "change": true, "gap": true, "leader": true, "problem": true}
+
 // stream reads server-sent events, and reconnects by itself (rule C16). The caller of next does
 // the work.
 type stream struct {
@@ -79,7 +82,8 @@ func (s *stream) next(until time.Duration) (serverEvent, *Error) {
 }
 
 func (s *stream) read() (serverEvent, *Error) {
-	if s.events == nil {
+	isFirst := s.events == nil
+	if isFirst {
 		started := s.client.now()
 		err := s.connect()
 		s.client.reportAttempt(s.operation, s.request.endpoint, err, started)
@@ -88,6 +92,9 @@ func (s *stream) read() (serverEvent, *Error) {
 		}
 	}
 	event, ioErr := s.events.next()
+	if isFirst && (ioErr == io.EOF || ioErr == nil && !ownEvents[event.name]) {
+		return serverEvent{}, errNotHoldfast(http.StatusOK)
+	}
 	if ioErr != nil {
 		return serverEvent{}, s.client.transportError(s.request, ioErr)
 	}
@@ -96,7 +103,7 @@ func (s *stream) read() (serverEvent, *Error) {
 	}
 	var problem wire.Problem
 	if json.Unmarshal([]byte(event.data), &problem) != nil {
-		return serverEvent{}, errInvalidResponse()
+		return serverEvent{}, errNotHoldfast(http.StatusOK)
 	}
 	return serverEvent{}, problemError(problem)
 }
@@ -200,7 +207,7 @@ func (s *stream) decodeEvent(event serverEvent, result any) *Error {
 	if json.Unmarshal([]byte(event.data), result) == nil {
 		return nil
 	}
-	s.err = errInvalidResponse().withCode(codeUnavailable)
+	s.err = newError(codeUnavailable, "an event of the kind %q is not a valid Holdfast message", event.name)
 	s.hangUp()
 	s.close()
 	return s.err

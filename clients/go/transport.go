@@ -158,7 +158,8 @@ func (t *transport) finish(r *request, message *http.Response) (*response, error
 	if r.conn != nil {
 		t.release(r.conn, err == nil && len(body) < maxResponseBytes && !message.Close && !r.newConnection)
 	}
-	if err != nil {
+	// A refusal of credentials stays one even if its body is cut off.
+	if err != nil && codeOfCredentialStatus[message.StatusCode] == "" {
 		return nil, err
 	}
 	return &response{status: message.StatusCode, header: message.Header, body: body, conn: r.conn}, nil

@@ -59,9 +59,6 @@ func (c *Client) acquireInTurn(ctx context.Context, name string, o options) (loc
 		if err := t.await(ctx, name); err != nil {
 			return nil, err
 		}
-		if o.maxWait != never {
-			o.maxWait = longer(t.deadline-c.waitClock(), time.Millisecond)
-		}
 		lock, err = c.acquireInRounds(ctx, name, o)
 		if err == nil || err.Code != codeAlreadyHeld && err.Code != codeAlreadyWaiting || !t.wasOvertaken() {
 			return lock, err

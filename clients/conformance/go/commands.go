@@ -37,6 +37,11 @@ func (d *driver) execute(ctx context.Context, c command) (fields, error) {
 		return nil, nil
 	case "check":
 		return use(d, c.Handle, func(h held) (fields, error) { return fields{"held": h.Held()}, nil })
+	case "slot_fences":
+		return use(d, c.Handle, func(l *holdfast.Lock) (fields, error) {
+			fences, err := l.SlotFences(c.Count)
+			return fields{"fences": fences}, err
+		})
 	case "release":
 		return use(d, c.Handle, func(h held) (fields, error) { return nil, onlyLoss(h.Release(ctx)) })
 	case "proclaim":
@@ -87,6 +92,12 @@ func (c command) options() []holdfast.Option {
 	}
 	if c.MaxHold != nil {
 		options = append(options, holdfast.MaxHold(c.MaxHold.duration()))
+	}
+	if c.Owner != nil {
+		options = append(options, holdfast.Owner(*c.Owner))
+	}
+	if c.Metadata != nil {
+		options = append(options, holdfast.Metadata(c.Metadata))
 	}
 	if c.QueueLocally {
 		options = append(options, holdfast.QueueLocally())
@@ -180,7 +191,9 @@ var errJobFailed = errors.New("the job has failed")
 
 func (d *driver) runOnce(ctx context.Context, c command) (fields, error) {
 	once := holdfast.OnceFor(c.Key, c.Remember.duration())
-	if c.Per != 0 {
+	if c.Per.calendar != "" || c.TimeZone != "" {
+		once = holdfast.OncePerCalendar(c.Per.calendar, c.TimeZone)
+	} else if c.Per.seconds != 0 {
 		once = holdfast.OncePer(c.Per.duration())
 	}
 	end := make(chan bool, 1) // It says whether the job fails.
@@ -194,6 +207,9 @@ func (d *driver) runOnce(ctx context.Context, c command) (fields, error) {
 			}
 			return nil
 		case <-ctx.Done():
+			if c.ReturnOnStop {
+				return nil
+			}
 			return ctx.Err()
 		}
 	}

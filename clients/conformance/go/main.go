@@ -9,6 +9,7 @@ import (
 	"errors"
 	"log"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -21,6 +22,21 @@ import (
 type seconds float64
 
 func (s seconds) duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
+
+// period is a number of seconds, or the name of a calendar period.
+type period struct {
+	seconds
+	calendar holdfast.Calendar
+}
+
+func (p *period) UnmarshalJSON(data []byte) error {
+	var name string
+	if json.Unmarshal(data, &name) != nil {
+		return json.Unmarshal(data, &p.seconds)
+	}
+	p.calendar = holdfast.Calendar(strings.ToUpper(name))
+	return nil
+}
 
 // sharing has the options of a shared lock. A nil field is absent from the command.
 type sharing struct {
@@ -59,26 +75,31 @@ func itemCount(count *int) int {
 }
 
 type command struct {
-	ID           json.RawMessage `json:"id"`
-	Op           string          `json:"op"`
-	Handle       string          `json:"handle"`
-	Name         string          `json:"name"`
-	Names        []item          `json:"names"`
-	Session      string          `json:"session"`
-	Value        string          `json:"value"`
-	Prefix       string          `json:"prefix"`
-	Pool         string          `json:"pool"`
-	Key          string          `json:"key"`
-	Cost         *float64        `json:"cost"`
-	TTL          seconds         `json:"ttl"`
-	Wait         *seconds        `json:"wait"`
-	MaxHold      *seconds        `json:"max_hold"`
-	StopTime     seconds         `json:"stop_time"`
-	Seconds      seconds         `json:"seconds"`
-	Per          seconds         `json:"per"`
-	Remember     seconds         `json:"remember"`
-	Fail         bool            `json:"fail"`
-	QueueLocally bool            `json:"queue_locally"`
+	ID           json.RawMessage   `json:"id"`
+	Op           string            `json:"op"`
+	Handle       string            `json:"handle"`
+	Name         string            `json:"name"`
+	Names        []item            `json:"names"`
+	Session      string            `json:"session"`
+	Value        string            `json:"value"`
+	Prefix       string            `json:"prefix"`
+	Pool         string            `json:"pool"`
+	Key          string            `json:"key"`
+	Cost         *float64          `json:"cost"`
+	TTL          seconds           `json:"ttl"`
+	Wait         *seconds          `json:"wait"`
+	MaxHold      *seconds          `json:"max_hold"`
+	StopTime     seconds           `json:"stop_time"`
+	Seconds      seconds           `json:"seconds"`
+	Per          period            `json:"per"`
+	Remember     seconds           `json:"remember"`
+	TimeZone     string            `json:"time_zone"`
+	ReturnOnStop bool              `json:"return_on_stop"`
+	Owner        *string           `json:"owner"`
+	Metadata     map[string]string `json:"metadata"`
+	Count        int               `json:"count"`
+	Fail         bool              `json:"fail"`
+	QueueLocally bool              `json:"queue_locally"`
 	sharing
 
 	// These fields are for rate limits.

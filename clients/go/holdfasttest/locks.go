@@ -96,7 +96,9 @@ func (s *MemoryService) campaign(m wire.CampaignRequest) any {
 }
 
 func (s *MemoryService) submit(m wire.AcquireRequest, value string, share *wire.Share) any {
-	if problem := firstProblem(checkName(m.Resource), checkLease(m.Owner, m.TTL)); problem != nil {
+	problem := firstProblem(checkName(m.Resource), checkOwner(m.Owner), checkMetadata(m.Metadata), checkValue(value),
+		checkDuration("ttl", m.TTL, maxTTL))
+	if problem != nil {
 		return problem
 	}
 	if repeated := s.requests[m.RequestID]; repeated != nil {
@@ -120,10 +122,6 @@ func (s *MemoryService) submit(m wire.AcquireRequest, value string, share *wire.
 		s.record(r, wire.WatchEventKindWaiting, "")
 	}
 	return r
-}
-
-func checkLease(owner string, ttl wire.Duration) *wire.Problem {
-	return firstProblem(checkText("owner", owner, len(owner), 0, 128), checkDuration("ttl", ttl, maxTTL))
 }
 
 func ttlOf(requested wire.Duration) time.Duration {
@@ -263,6 +261,9 @@ func (s *MemoryService) cancel(m wire.CancelRequest) any {
 }
 
 func (s *MemoryService) proclaim(m wire.ProclaimRequest) any {
+	if problem := checkValue(m.Value); problem != nil {
+		return problem
+	}
 	r, cause := s.lease(m.LeaseID)
 	if r != nil {
 		r.value = m.Value

@@ -76,7 +76,7 @@ func (s *MemoryService) Client(config holdfast.Config) *holdfast.Client {
 		Owner:     config.Owner,
 		Timeout:   config.Timeout,
 		Hooks:     config.Hooks,
-	}, transport{s})
+	}, transport{s, config.Namespace})
 	client := adoptClient(s.t, created, err)
 	s.enter()
 	defer s.leave()
@@ -126,9 +126,9 @@ func (s *MemoryService) Advance(d time.Duration) {
 	s.skipped += d
 }
 
-// SetAvailable begins or ends an outage. During an outage, new calls fail at once with
-// [holdfast.ErrUnavailable], apart from campaigns without a time limit. Waiters keep their places,
-// and leases are lost when their time has passed.
+// SetAvailable begins or ends an outage. During an outage, a call fails with [holdfast.ErrUnavailable]
+// as soon as it has no wait left, so pass [holdfast.NoWait] to see a lock fail at once. Waiters keep
+// their places, and leases are lost when their time has passed.
 func (s *MemoryService) SetAvailable(available bool) {
 	s.enter()
 	defer s.leave()

@@ -138,7 +138,7 @@ func TestCallsFailAtOnceInAnOutageAndLeaveNothingBehind(t *testing.T) {
 	lock := mustLock(t, client)
 	waiter := startWaiter(t, s, nothing)
 	s.SetAvailable(false)
-	_, err := client.Lock(ctx, "other")
+	_, err := client.Lock(ctx, "other", holdfast.NoWait())
 	expect(t, err, holdfast.ErrUnavailable)
 	_, err = client.Watch(ctx, "")
 	expect(t, err, holdfast.ErrUnavailable)

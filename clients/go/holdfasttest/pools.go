@@ -14,6 +14,8 @@ import (
 const (
 	roundingError = 1e-9
 	longestWait   = 24 * time.Hour
+	maxPrices     = 256
+	maxCost       = 1e12
 )
 
 type pool struct {
@@ -47,9 +49,11 @@ type line struct {
 
 // decision is the response to a rate limit request.
 type decision struct {
-	status  int
-	header  http.Header
-	message wire.AllowResponse
+	status int
+	header http.Header
+	// A client recognizes a refusal as the service's own by this type.
+	Type string `json:"type,omitempty"`
+	wire.AllowResponse
 }
 
 // SetPool creates or replaces a rate limit in every namespace. Each key has a bucket that starts
@@ -66,12 +70,19 @@ func (s *MemoryService) SetPool(name string, rate float64, per time.Duration, bu
 }
 
 func (s *MemoryService) allow(m wire.AllowRequest) any {
-	if time.Duration(m.Wait) > longestWait {
-		return invalid("wait", "0s to 24h", "is %v", m.Wait)
-	}
 	prices := m.Prices
 	if prices == nil {
-		prices = []*wire.AllowPrice{{Pool: m.Pool, Key: m.Key, Cost: m.Cost, Action: m.Action, HashKey: m.HashKey}}
+		prices = []*wire.AllowPrice{
+			{Pool: m.Pool, Key: m.Key, Cost: m.Cost, Action: m.Action, Window: m.Window, HashKey: m.HashKey},
+		}
+	}
+	if len(prices) > maxPrices {
+		return invalid("prices", "a list of 1 to 256 objects", "has %d items", len(prices))
+	}
+	for _, price := range prices {
+		if problem := checkPrice(price, time.Duration(m.Wait)); problem != nil {
+			return problem
+		}
 	}
 	lines, needed, now := make([]*line, len(prices)), map[*bucket]float64{}, s.now()
 	for i, price := range prices {
@@ -79,7 +90,7 @@ func (s *MemoryService) allow(m wire.AllowRequest) any {
 		if problem != nil {
 			return problem
 		}
-		if needed[l.bucket] += l.needs(); l.cost < 0 || needed[l.bucket] > l.burst+roundingError {
+		if needed[l.bucket] += l.needs(); needed[l.bucket] > l.burst+roundingError {
 			return invalid("cost", "0 to the burst of the pool", "is %v", l.cost)
 		}
 		if lines[i] = l; m.Wait > 0 && l.key != lines[0].key {
@@ -95,7 +106,7 @@ func (s *MemoryService) allow(m wire.AllowRequest) any {
 	}
 	if turn > wait {
 		refusal := describeLines(lines, m.Prices != nil)
-		refusal.status = http.StatusTooManyRequests
+		refusal.status, refusal.Type = http.StatusTooManyRequests, wire.OwnProblemType
 		refusal.header.Set("Retry-After", fmt.Sprintf("%.0f", math.Ceil(turn-wait)))
 		return refusal
 	}
@@ -103,24 +114,51 @@ func (s *MemoryService) allow(m wire.AllowRequest) any {
 		l.pay(turn)
 	}
 	admission := describeLines(lines, m.Prices != nil)
-	admission.message.Allowed, admission.message.WaitMs = true, milliseconds(turn)
+	admission.Allowed, admission.WaitMs = true, milliseconds(turn)
 	return admission
 }
 
-func (s *MemoryService) findLine(namespace string, price *wire.AllowPrice, now time.Duration) (*line, *wire.Problem) {
-	l, key := &line{pool: s.pools[price.Pool], name: price.Pool, cost: 1, action: price.Action}, price.Key
-	switch l.action {
-	case "":
-		l.action = wire.AllowRequestActionTake
+func actionOf(price *wire.AllowPrice) wire.AllowRequestAction {
+	if price.Action == "" {
+		return wire.AllowRequestActionTake
+	}
+	return wire.AllowRequestAction(strings.ToLower(string(price.Action)))
+}
+
+// checkPrice finds the mistakes that do not depend on the pool.
+func checkPrice(price *wire.AllowPrice, wait time.Duration) *wire.Problem {
+	if problem := checkPoolName(price.Pool); problem != nil {
+		return problem
+	}
+	if cost := price.Cost; cost != nil && (*cost < 0 || *cost > maxCost) {
+		return invalid("cost", "0 to 10^12", "is %v", *cost)
+	}
+	action := actionOf(price)
+	switch action {
 	case wire.AllowRequestActionTake, wire.AllowRequestActionCheck, wire.AllowRequestActionCharge,
 		wire.AllowRequestActionRefund, wire.AllowRequestActionReset:
 	default:
-		return nil, invalid("action", "take, check, charge, refund or reset", "is %q", l.action)
+		return invalid("action", "take, check, charge, refund or reset", "is %q", action)
 	}
+	switch {
+	case wait > 0 && action != wire.AllowRequestActionTake:
+		return invalid("wait", "only with the action take", "does not apply to the action %s", action)
+	case price.Window != nil && action != wire.AllowRequestActionRefund:
+		return invalid("window", "only with the action refund", "does not apply to the action %s", action)
+	case wait > longestWait:
+		return invalid("wait", "0s to 24h", "is %v", wait)
+	}
+	return nil
+}
+
+func (s *MemoryService) findLine(namespace string, price *wire.AllowPrice, now time.Duration) (*line, *wire.Problem) {
+	l, key := &line{pool: s.pools[price.Pool], name: price.Pool, cost: 1, action: actionOf(price)}, price.Key
 	switch {
 	case l.pool == nil:
 		detail := fmt.Sprintf("there is no pool %q; create it with SetPool", l.name)
-		return nil, &wire.Problem{Status: http.StatusNotFound, Reason: "NOT_FOUND", Field: "pool", Detail: detail}
+		problem := newProblem(http.StatusNotFound, "NOT_FOUND", detail)
+		problem.Field = "pool"
+		return nil, problem
 	case key == "":
 		problem := invalid("key", "at least one byte", "is missing")
 		problem.Detail = fmt.Sprintf("the pool %s is per key, but the request has no key", l.name)
@@ -217,7 +255,7 @@ func describeLines(lines []*line, withResults bool) decision {
 	header, r := http.Header{}, binding.result()
 	header.Set("RateLimit-Policy", strings.Join(policies, ", "))
 	header.Set("RateLimit", strings.Join(states, ", "))
-	return decision{http.StatusOK, header, wire.AllowResponse{
+	return decision{status: http.StatusOK, header: header, AllowResponse: wire.AllowResponse{
 		Capacity: r.Capacity, Remaining: r.Remaining, Used: r.Used, ResetAfterMs: r.ResetAfterMs,
 		RetryAfterMs: r.RetryAfterMs, Reason: r.Reason, Results: results,
 	}}

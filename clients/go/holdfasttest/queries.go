@@ -16,6 +16,10 @@ func (s *MemoryService) describe(m wire.DescribeRequest) any {
 	response := wire.DescribeResponse{
 		Resource: l.name, Name: lockname.Readable(l.name), Holder: s.oldestHolder(l), Sharing: l.sharing(),
 		QueueLength: uint32(len(l.queue)), Value: s.leaderOf(l).Value, Index: s.index(),
+		State: wire.DescribeResponseStateFree,
+	}
+	if response.Holder != nil {
+		response.State = wire.DescribeResponseStateTaken
 	}
 	for i := 0; response.Sharing != nil && i < len(l.holders) && i < maxHolders; i++ {
 		response.Holders = append(response.Holders, s.holderOf(l.holders[i]))

@@ -43,7 +43,7 @@ func (r *request) sessionConflict() wire.RefusalCode {
 }
 
 func (s *MemoryService) openSession(m wire.OpenSessionRequest) any {
-	if problem := checkLease(m.Owner, m.TTL); problem != nil {
+	if problem := firstProblem(checkOwner(m.Owner), checkDuration("ttl", m.TTL, maxTTL)); problem != nil {
 		return problem
 	}
 	ttl, fingerprint := ttlOf(m.TTL), fmt.Sprintf("%012x", len(s.sessions)+1)

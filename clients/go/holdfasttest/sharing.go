@@ -1,8 +1,6 @@
 package holdfasttest
 
 import (
-	"fmt"
-
 	"example.com/holdfast/internal/lockname"
 	"example.com/holdfast/internal/wire"
 )
@@ -85,6 +83,6 @@ func (r *request) slotFence() *string {
 	if r.slot == nil {
 		return nil
 	}
-	fence := fmt.Sprintf("%d@%s", r.token, lockname.InFence(fmt.Sprintf("%s/%d", r.lock.name, *r.slot)))
+	fence := lockname.SlotFence(r.token, r.lock.name, int(*r.slot))
 	return &fence
 }

@@ -3,17 +3,12 @@ package holdfasttest
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
-	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"example.com/holdfast/internal/bridge"
-	"example.com/holdfast/internal/lockname"
 	"example.com/holdfast/internal/wire"
 )
 
@@ -31,6 +26,7 @@ var routes = map[string]handler{
 	"locks/acquire":        post((*MemoryService).acquire),
 	"locks/acquire-shared": post((*MemoryService).acquireShared),
 	"locks/cancel":         post((*MemoryService).cancel),
+	"locks/check-period":   post((*MemoryService).checkPeriod),
 	"locks/check-run":      post((*MemoryService).checkRun),
 	"locks/describe":       post((*MemoryService).describe),
 	"locks/record-run":     post((*MemoryService).recordRun),
@@ -59,10 +55,13 @@ func post[Message any](handle func(*MemoryService, Message) any) handler {
 }
 
 // transport connects a client to the service.
-type transport struct{ service *MemoryService }
+type transport struct {
+	service   *MemoryService
+	namespace string // Every request of the client names it.
+}
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	result, err := t.service.handle(r)
+	result, err := t.service.handle(r, t.namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +81,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	case decision:
 		response.Header, response.StatusCode = value.header, value.status
-		result = value.message
+		result = value
 	}
 	if problem, ok := result.(*wire.Problem); ok {
 		response.StatusCode = int(problem.Status)
@@ -92,7 +91,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-func (s *MemoryService) handle(r *http.Request) (any, error) {
+func (s *MemoryService) handle(r *http.Request, namespace string) (any, error) {
 	s.enter()
 	defer s.leave()
 	operation := strings.TrimPrefix(r.URL.Path, "/v1/")
@@ -106,51 +105,16 @@ func (s *MemoryService) handle(r *http.Request) (any, error) {
 	case route == nil:
 		return unsupported(operation), nil
 	}
+	if problem := checkNamespace(namespace); problem != nil {
+		return problem, nil
+	}
 	return route(s, r), nil
 }
 
 func unsupported(what string) *wire.Problem {
-	detail := "the in-memory service does not support " + what
-	return &wire.Problem{Status: http.StatusConflict, Reason: "FAILED_PRECONDITION", Detail: detail}
+	return newProblem(http.StatusConflict, "FAILED_PRECONDITION", "the in-memory service does not support "+what)
 }
 
-func invalid(field, limit, format string, args ...any) *wire.Problem {
-	return &wire.Problem{
-		Status: http.StatusBadRequest, Reason: "INVALID_ARGUMENT",
-		Field: field, Limit: limit, Detail: field + " " + fmt.Sprintf(format, args...),
-	}
-}
-
-// firstProblem returns the first result of several checks that is not nil.
-func firstProblem(problems ...*wire.Problem) *wire.Problem {
-	for _, problem := range problems {
-		if problem != nil {
-			return problem
-		}
-	}
-	return nil
-}
-
-func checkName(name string) *wire.Problem {
-	return checkText("resource", name, len(lockname.Decode(name)), 1, 1024)
-}
-
-// checkText checks a text that counts as this many bytes.
-func checkText(field, text string, size, least, most int) *wire.Problem {
-	limit := fmt.Sprintf("%d to %d bytes of UTF-8 without control characters", least, most)
-	switch {
-	case size < least || size > most:
-		return invalid(field, limit, "has %d bytes", size)
-	case !utf8.ValidString(text) || strings.IndexFunc(text, unicode.IsControl) >= 0:
-		return invalid(field, limit, "%q has a control character or is not UTF-8", text)
-	}
-	return nil
-}
-
-// checkDuration accepts 0, which stands for an absent field, and a second up to the given limit.
-func checkDuration(field string, d wire.Duration, most time.Duration) *wire.Problem {
-	if d != 0 && (time.Duration(d) < time.Second || time.Duration(d) > most) {
-		return invalid(field, "1s to "+wire.Duration(most).String(), "is %v", d)
-	}
-	return nil
+func newProblem(status int32, reason, detail string) *wire.Problem {
+	return &wire.Problem{Type: wire.OwnProblemType, Status: status, Reason: reason, Detail: detail}
 }

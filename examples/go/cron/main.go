@@ -20,7 +20,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	run, err := client.RunOnce(ctx, "examples/cron", holdfast.OncePer(24*time.Hour), writeReport)
+	daily := holdfast.OncePerCalendar(holdfast.Day, "Europe/London")
+	run, err := client.RunOnce(ctx, "examples/cron", daily, writeReport)
 	client.Close()
 	if err != nil {
 		log.Fatal(err)

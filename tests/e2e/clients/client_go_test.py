@@ -256,7 +256,7 @@ class Examples(GoTestCase):
         # If the day ends during the test, the job runs a second time for another period.
         runs = [answer.out for answer in answers if answer.out != "already done"]
         self.assertEqual(len(runs), len(set(runs)), answers)
-        self.assertRegex(runs[0], r"^working on \S+T00:00:00Z/PT86400S$")
+        self.assertRegex(runs[0], r"^working on \d{4}-\d\d-\d\d$")
 
     def test_cron_job_is_repeated_after_an_interrupt_and_a_kill(self):
         for number in (signal.SIGINT, signal.SIGKILL):
@@ -312,6 +312,15 @@ class Examples(GoTestCase):
         start_worker(2).send(signal.SIGKILL)
         start_worker(3)
         self.assertGreaterEqual(int(guard_stores.call(*database.client, "-c", "SELECT value FROM counter")), 3)
+
+
+class InMemoryService(GoTestCase):
+    def test_server_refuses_the_same_calls(self) -> None:
+        server = self.server()
+        server.json("quota", "create", "api", "--mode", "central", "--per-key", "--rate", "1000/s", "--burst", "1000")
+        output = self.shell("go test -vet=off -count=1 -v -run TestInvalidAndBorderlineCalls ./holdfasttest",
+                            self.clone / "clients/go", SERVER_TO_COMPARE=server.address)
+        self.assertIn("--- PASS: TestInvalidAndBorderlineCalls", output)
 
 
 class Fences(GoTestCase):

@@ -15,7 +15,7 @@ var (
 )
 
 // ErrOutage is the error of an in-memory service that is unavailable. A call that gets it in its
-// first attempt does not try again.
+// first attempt tries again only while it has a wait.
 var ErrOutage = errors.New("the in-memory service is unavailable")
 
 // Control changes a client of an in-memory service. When a method returns, the holders of the leases

@@ -95,3 +95,8 @@ func InFence(name string) string {
 	}
 	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(Decode(name))))
 }
+
+// SlotFence returns the fence of one slot of a semaphore.
+func SlotFence(token uint64, name string, slot int) string {
+	return fmt.Sprintf("%d@%s", token, InFence(name+"/"+strconv.Itoa(slot)))
+}
