@@ -61,6 +61,7 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, init-system-helpers (>= 1.51)")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_HOLDFAST_PACKAGE_NAME holdfast)
+set(CPACK_DEBIAN_HOLDFAST_PACKAGE_DEPENDS "${CPACK_DEBIAN_PACKAGE_DEPENDS}, tzdata")
 set(CPACK_DEBIAN_HOLDFAST_PACKAGE_SUGGESTS "logrotate, etcd-client, openssl, python3")
 set(CPACK_DEBIAN_HOLDFAST_DESCRIPTION
     "Holdfast provides distributed locks and leader election with fencing tokens,

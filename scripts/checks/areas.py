@@ -51,7 +51,7 @@ AREAS = (
          "e2e.(unattended|live_files|cluster_day_two)$ e2e.own_etcd_(unattended|replace_ca|soak)", "locks"),
     Area("backups over the API", r"src/.*(/backup_|_backup)", "e2e.(cluster_backup_api|rights_paths)$", "locks"),
     Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$ "
-         "e2e.lock_shared e2e.deployed_faults",
+         "e2e.lock_shared e2e.run_once e2e.deployed_faults",
          "clients locks agent quota"),
     Area("the guards", r"guards/|src/guard/", "e2e.guard", "fencing"),
     Area("the agent", r"src/(agent|gossip|service/relay)/", "e2e.(agent|gossip|limiter) e2e.shortage_agent cluster "
@@ -73,8 +73,8 @@ AREAS = (
          "locks regions"),
     Area("the journal", r"src/(service/(journal|codec)|common/storage)/",
          "crash e2e.(journal|durability|directory|faults_restart|restore|live_files) sim.seeds$", EVERYTHING),
-    Area("jobs that run once", r"src/service/(core/runs/|api/run_table)",
-         "e2e.(run_once|clock|rights_paths)$ sim.mixed", "locks clients"),
+    Area("jobs that run once", r"src/service/(core/runs/|api/run_table|engine/(period_checks|time_zones))",
+         "e2e.(run_once|clock|rights_paths)$ sim.mixed model$", "locks clients"),
     Area("identities", r"src/.*(/identit(ies|y_)|/access_control)",
          "e2e.(.*identities|rights_paths)$", "locks"),
     Area("searches", r"src/service/core/inspection/", "e2e.inspection", "console locks"),

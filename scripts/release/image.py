@@ -18,6 +18,7 @@ SECOND = 10**9
 # `holdfast lock` and credential_process need a shell, and the agent's DaemonSet needs chown.
 BUSYBOX = pathlib.Path("/bin/busybox")
 MOZILLA_ROOTS = pathlib.Path("/usr/share/ca-certificates/mozilla")
+ZONES = pathlib.Path("/usr/share/zoneinfo")
 STATE_FOLDERS = ("var/lib/holdfast", "var/log/holdfast", "run/holdfast")
 CONFIG = {
     "User": f"{USER}:{USER}",
@@ -46,7 +47,7 @@ def assemble(unpacked: pathlib.Path, root: pathlib.Path) -> set[third_party.Pack
         (root / folder).mkdir(parents=True)
     (root / "tmp").chmod(0o1777)
 
-    packages = {third_party.debian_package(name) for name in ("busybox-static", "ca-certificates")}
+    packages = {third_party.debian_package(name) for name in ("busybox-static", "ca-certificates", "tzdata")}
     third_party.add_licences(root / "usr" / tarball.LICENCES, packages)
     shutil.copy(BUSYBOX, root / "bin")
     for applet in set(run(BUSYBOX, "--list").split()) - {"busybox"}:
@@ -54,6 +55,8 @@ def assemble(unpacked: pathlib.Path, root: pathlib.Path) -> set[third_party.Pack
     # The machine's own bundle would also contain the CAs that its administrator has added.
     roots = b"".join(path.read_bytes() for path in sorted(MOZILLA_ROOTS.glob("*.crt")))
     (root / "etc/ssl/certs/ca-certificates.crt").write_bytes(roots)
+    # For calendar periods. The entries in lower case are other views of the same zones.
+    shutil.copytree(ZONES, root / ZONES.relative_to("/"), symlinks=True, ignore=shutil.ignore_patterns("[a-z]*"))
     (root / "etc/passwd").write_text(f"root:x:0:0::/:/bin/sh\nholdfast:x:{USER}:{USER}::/var/lib/holdfast:/bin/sh\n")
     (root / "etc/group").write_text(f"root:x:0:\nholdfast:x:{USER}:\n")
     (root / "etc/nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files dns\n")

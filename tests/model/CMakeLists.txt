@@ -1,5 +1,5 @@
 holdfast_test(holdfast_model_test
-  SOURCES generate.cc model_test.cc reference.cc reference_commands.cc reference_shared.cc
-  DEPS base core check check_testing
-  LIBS rapidcheck
+  SOURCES cron_year_test.cc generate.cc model_test.cc reference.cc reference_commands.cc reference_shared.cc
+  DEPS base client core check check_testing engine
+  LIBS absl::time rapidcheck
   LABELS model)

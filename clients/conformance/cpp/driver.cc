@@ -62,7 +62,7 @@ void PrintLoss(const Json& handle, const LockUpdate& update) {
 Json ToJson(const RunOnceResult& result) {
   switch (result.outcome) {
     case RunOnceResult::Outcome::kNotRun:
-      return Failure(result.lock);
+      return result.missed ? Json{{"error", "RUN_MISSED"}} : Failure(result.lock);
     case RunOnceResult::Outcome::kFailed:
       return {{"error", "JOB_FAILED"}};
     case RunOnceResult::Outcome::kLost:
@@ -122,8 +122,24 @@ AcquireRequest RequestOf(const Json& command) {
   request.resource = command.value("name", "");
   request.wait = TimeOf(command, "wait");
   request.ttl = OptionalTimeOf(command, "ttl");
+  request.owner = command.value("owner", "");
+  request.metadata = command.value("metadata", request.metadata);
   ReadMode(command, request);
   return request;
+}
+
+Once OnceOf(const Json& command) {
+  Once once{.key = command.value("key", ""),
+            .remember = TimeOf(command, "remember"),
+            .time_zone = command.value("time_zone", "")};
+  if (const Json per = command.value("per", Json()); per.is_string()) {
+    once.calendar = per == "day"    ? Calendar::kDay
+                    : per == "week" ? Calendar::kWeek
+                                    : Calendar::kMonth;
+  } else {
+    once.period = TimeOf(command, "per");
+  }
+  return once;
 }
 
 // The objects that a scenario has named. Thread-safe.
@@ -178,6 +194,7 @@ class Driver {
         {"cancel", &Driver::Cancel},
         {"end_job", &Driver::EndJob},
         {"check", &Driver::Check},
+        {"slot_fences", &Driver::SlotFences},
         {"release", &Driver::Release},
         {"proclaim", &Driver::Proclaim},
         {"open_session", &Driver::OpenSession},
@@ -246,17 +263,15 @@ class Driver {
   std::function<Json()> BeginRunOnce(const Json& command) {
     const auto control = jobs_.Put(command["handle"], std::make_shared<JobControl>());
     const RunOnceGoal goal{
-        {RequestOf(command), std::nullopt, {}},
-        {TimeOf(command, "per"), command.value("key", ""), TimeOf(command, "remember")},
-        OptionalTimeOf(command, "wait")};
-    const auto job = [control, handle = command["handle"]](Work& work, const std::string& key) {
+        {RequestOf(command), std::nullopt, {}}, OnceOf(command), OptionalTimeOf(command, "wait")};
+    const auto job = [control, command](Work& work, const std::string& key) {
       Print({{"event", "running"},
-             {"handle", handle},
+             {"handle", command["handle"]},
              {"key", key},
              {"token", work.fencing_token()}});
       std::unique_lock lock(control->mutex);
       control->changed.wait(lock, work.stop_token(), [&] { return control->succeeds.has_value(); });
-      return control->succeeds.value_or(false);
+      return control->succeeds.value_or(command.value("return_on_stop", false));
     };
     return [this, control, goal, job] {
       return ToJson(client_.RunOnce(goal, job, control->cancel.get_token()));
@@ -284,6 +299,11 @@ class Driver {
     const auto set = sets_.Find(command["handle"]);
     return {{"held",
              set != nullptr ? set->EnsureHeld() : holds_.Find(command["handle"])->EnsureHeld()}};
+  }
+
+  Json SlotFences(const Json& command) {
+    const auto fences = holds_.Find(command["handle"])->slot_fences(command["count"]);
+    return fences.ok() ? Json{{"fences", *fences}} : Failure(fences.error());
   }
 
   Json Release(const Json& command) {
@@ -351,8 +371,15 @@ class Driver {
     const std::vector<Price> prices = {{.pool = command["pool"],
                                         .key = command["key"],
                                         .cost = command["cost"].get<std::uint64_t>() * 1000}};
-    const auto result = Variable("HOLDFAST_ENDPOINTS").starts_with("unix:") ? client_.Allow(prices)
-                                                                            : client_.Take(prices);
+    TakeOptions options;
+    if (command.contains("on_unavailable")) {
+      options.on_unavailable =
+          command["on_unavailable"] == "allow" ? OnUnavailable::kAllow : OnUnavailable::kDeny;
+    }
+    options.timeout = OptionalTimeOf(command, "timeout");
+    const auto result = Variable("HOLDFAST_ENDPOINTS").starts_with("unix:")
+                            ? client_.Allow(prices, options)
+                            : client_.Take(prices, {}, options);
     return result.ok() ? Json{{"allowed", result->admitted}} : Failure(result.error());
   }
 
@@ -441,8 +468,10 @@ class Driver {
 
 int Run(bool plant_bug) {
   cli::Connection connection;
-  connection.endpoints =
-      ParseEndpoints(Variable("HOLDFAST_ENDPOINTS"), 7420, "endpoints").value().addresses;
+  connection.endpoints.clear();  // The library then reads HOLDFAST_PROFILE.
+  if (const std::string endpoints = Variable("HOLDFAST_ENDPOINTS"); !endpoints.empty()) {
+    connection.endpoints = ParseEndpoints(endpoints, 7420, "endpoints").value().addresses;
+  }
   connection.name_space = Variable("HOLDFAST_NAMESPACE");
   connection.token_file = Variable("HOLDFAST_TOKEN_FILE");
   connection.ca = Variable("HOLDFAST_CA");

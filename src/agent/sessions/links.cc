@@ -114,13 +114,14 @@ MessageId Links::Send(Identity& identity, const engine::Request& request, Durati
     ++identity.waiters;
     identity.probed_namespace = std::get<core::Command>(request).name_space;
   }
-  in_flight_[last_message_] = {&identity,
-                               std::move(on_response),
-                               now,
-                               deadline,
-                               std::holds_alternative<core::Query>(request),
-                               is_waiter,
-                               std::visit([](const auto& any) { return LevelToDecode(any); }, request)};
+  in_flight_[last_message_] = {
+      &identity,
+      std::move(on_response),
+      now,
+      deadline,
+      std::holds_alternative<core::Query>(request),
+      is_waiter,
+      std::visit([](const auto& any) { return LevelToDecode(any); }, request)};
   return last_message_;
 }
 

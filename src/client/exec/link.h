@@ -53,6 +53,7 @@ struct ToWrapper {
   int wait_status = 0;  // kLeftovers too
   int exec_error = 0;   // of execve; 0: the command ran
   bool started = false;
+  bool stopped_work = false;  // See Supervision::has_stopped_work.
   StopReason reason = StopReason::kNone;
 };
 

@@ -80,6 +80,8 @@ class Supervision {
   std::vector<Step> TakeSteps();
 
   StopReason reason() const { return reason_; }
+  // Whether any process was told to end, also one that the command had left behind.
+  bool has_stopped_work() const { return kill_at_ != BootTime::max(); }
 
  private:
   enum class Phase { kRunning, kLingering, kTerminating, kKilling, kOver };

@@ -141,6 +141,7 @@ TEST_F(SupervisionTest, WhatIsLeftBehindMayEndByItself) {
   EXPECT_THAT(StepsAt(1'999), IsEmpty());
   supervision_.OnNobodyLeft();
   EXPECT_THAT(StepsAt(2'000), ElementsAre(kFinish));
+  EXPECT_FALSE(supervision_.has_stopped_work());
 }
 
 TEST_F(SupervisionTest, WhatIsLeftBehindEndsWithTheLease) {
@@ -149,6 +150,7 @@ TEST_F(SupervisionTest, WhatIsLeftBehindEndsWithTheLease) {
   EXPECT_THAT(StepsAt(10'000), ElementsAre(kTerm, kCont));
   EXPECT_THAT(StepsAt(12'000), ElementsAre(kKill));
   EXPECT_FALSE(MeansOwnershipLost(supervision_.reason()));
+  EXPECT_TRUE(supervision_.has_stopped_work());
 }
 
 TEST_F(SupervisionTest, ACommandThatLeavesNobodyBehindIsSimplyOver) {

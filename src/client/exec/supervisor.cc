@@ -190,6 +190,7 @@ void Supervisor::Listen() {
     Reap(now);
     if (!Perform(supervision_->TakeSteps())) {
       end_.reason = supervision_->reason();
+      end_.stopped_work = supervision_->has_stopped_work();
       return;
     }
     SetTimer(supervision_->NextWake());

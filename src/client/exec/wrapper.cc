@@ -128,6 +128,11 @@ class Wrapper::Holding {
     if (was_told_to_end_) {
       return job_->SkipRecord("a signal had told it to end");
     }
+    if (stopped_work_) {
+      return job_->SkipRecord(
+          "processes that it had started were stopped; wait for them in the command, or keep them "
+          "with --leave-daemons");
+    }
     job_->Record(end_.lock.grant->lease_id, [this] {
       return lock_->EnsureHeld() && !Ends(NextSignal(wrapper_.signal_file_).number);
     });
@@ -319,6 +324,7 @@ class Wrapper::Holding {
 
   void OnEnded(const ToWrapper& message) {
     over_ = true;
+    stopped_work_ = message.stopped_work;
     end_.started = message.started;
     end_.exec_error = message.exec_error;
     if (MeansOwnershipLost(message.reason)) {
@@ -379,6 +385,7 @@ class Wrapper::Holding {
   std::unique_ptr<client::Hold> lock_;
   bool sent_start_ = false;
   bool was_told_to_end_ = false;
+  bool stopped_work_ = false;
   bool told_revoked_ = false;
   bool told_lost_ = false;
   bool reported_ = false;  // that processes are left which cannot be killed

@@ -82,7 +82,11 @@ bool Call::RecordForOutage(const Failure& failure, bool stays, BootTime now) {
   if (options_.on_outage == OnOutage::kRetry) {
     return false;
   }
-  if (failure.kind == FailureKind::kFinal || failure.error.code == ErrorCode::kOverloaded) {
+  if (failure.error.code == ErrorCode::kUnauthenticated) {
+    refused_token_ = failure.error;
+  }
+  if (failure.kind == FailureKind::kFinal || failure.error.code == ErrorCode::kOverloaded ||
+      failure.error.code == ErrorCode::kUnauthenticated) {
     shared_.outage.RecordResponse();
     EndProbe();
     return false;
@@ -247,7 +251,9 @@ void Call::Finish(const Error& why) {
     shared_.outage.RecordFailedCall(why, *absent_at_);
   }
   EndProbe();
-  if (may_have_been_done_) {
+  if (refused_token_.has_value()) {
+    error_ = refused_token_;
+  } else if (may_have_been_done_) {
     error_->code = ErrorCode::kUnknownOutcome;
   } else if (why.code == ErrorCode::kUnknownOutcome) {
     error_->code = ErrorCode::kUnavailable;  // a read that was not answered

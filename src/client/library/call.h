@@ -190,6 +190,9 @@ class Call {
   // When the latest attempt failed, if that was a sign of an outage.
   std::optional<BootTime> absent_at_;
   std::optional<Error> last_failure_;
+  // An outage that follows a refusal of the token must not let the caller go on without the
+  // service.
+  std::optional<Error> refused_token_;
   std::optional<Error> error_;
 };
 

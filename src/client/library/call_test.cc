@@ -253,6 +253,14 @@ TEST_F(RetryHereTest, ATakeKeepsItsNodeWithoutBeingSentAgain) {
   EXPECT_EQ(hurried.error().value().code, ErrorCode::kUnavailable);
 }
 
+TEST_F(CallTest, AnOutageDoesNotHideThatTheTokenWasRefused) {
+  Call call = Make({.repeat = Repeat::kOnce, .on_outage = OnOutage::kFailAfterOneRound});
+  call.OnFailure(call.Poll(kStart)->id, {FailureKind::kNothingDone, UnauthenticatedError("old")},
+                 kStart);
+  call.OnFailure(call.Poll(kStart).value().id, Unknown(), kStart);
+  EXPECT_EQ(call.error().value().code, ErrorCode::kUnauthenticated);
+}
+
 TEST_F(CallTest, TheServiceMayAskForAPause) {
   Call call = Make({.deadline = kStart + Seconds(60)});
   call.OnFailure(call.Poll(kStart)->id, NothingDone(Seconds(7)), kStart);

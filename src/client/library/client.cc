@@ -1,5 +1,6 @@
 #include "holdfast/client.h"
 
+#include <cstdlib>
 #include <utility>
 
 #include "client/library/acquire_all.h"
@@ -26,6 +27,11 @@ Status Client::Impl::Stream(const std::function<RawRequest()>& make,
 }
 
 Result<std::unique_ptr<Client>> Client::Create(const ClientOptions& options) {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the library never changes the environment
+  if (const char* profile = std::getenv("HOLDFAST_PROFILE");
+      options.endpoints.empty() && profile != nullptr && *profile != '\0') {
+    return CreateFromProfile(profile, options);
+  }
   auto connection = Connect(options);
   if (!connection.ok()) {
     return connection.error();

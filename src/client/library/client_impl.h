@@ -39,6 +39,7 @@ class Client::Impl {
     bool (*needs_retry)(const std::string&) = nullptr;
     std::stop_token stop = {};
     OnOutage on_outage = OnOutage::kRetry;
+    bool makes_each_attempt = false;  // The request depends on the time.
   };
 
   Result<SingleCall::Answer> Wait(Repeat repeat, const WaitOptions& how, const Make& make,
@@ -76,6 +77,7 @@ class Client::Impl {
           },
           now);
       single->RetryIf(how.needs_retry);
+      single->RemakeWith(how.makes_each_attempt ? make : nullptr);
       *running = single;
       runner.Add(single);
     });

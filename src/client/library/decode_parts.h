@@ -12,6 +12,7 @@
 #include "client/library/machine.h"
 #include "common/base/lock_name.h"
 #include "holdfast/result.h"
+#include "holdfast/run_once.h"
 #include "holdfast/time.h"
 #include "holdfast/types.h"
 
@@ -24,6 +25,7 @@ namespace holdfast::v1 {
 class Holder;
 class Process;
 class Refusal;
+class Run;
 class Share;
 class Sharing;
 class Waiter;
@@ -37,6 +39,7 @@ void WriteDuration(Duration from, google::protobuf::Duration& to);
 WallTime TimeOf(const google::protobuf::Timestamp& from);
 Holder HolderOf(const v1::Holder& from);
 Refusal RefusalOf(const v1::Refusal& from);
+RunRecord RunRecordOf(const v1::Run& from);
 Waiter WaiterOf(const v1::Waiter& from);
 ProcessInfo ProcessOf(const v1::Process& from);
 LockShare ShareOf(const v1::Share& from);

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -83,9 +84,26 @@ std::optional<Duration> ParseRetryHere(const std::string& text) {
   return Millis(millis);
 }
 
+// A proxy without a route causes UNIMPLEMENTED too. Servers up to 0.2.0 send it without a message,
+// as Envoy does, but never for the methods that every release has.
+bool IsUnimplementedAtProxy(const WireFailure& failure) {
+  if (failure.message.ends_with(": ") || failure.message.empty()) {
+    constexpr std::array kInEveryRelease = {
+        "/Acquire", "/Renew",   "/Release", "/Cancel",    "/Watch", "/Campaign",    "/Proclaim",
+        "/Resign",  "/Observe", "/Open",    "/KeepAlive", "/Close", "/GetNamespace"};
+    return std::any_of(kInEveryRelease.begin(), kInEveryRelease.end(),
+                       [&](const char* name) { return failure.method.ends_with(name); });
+  }
+  return !failure.message.ends_with("this listener does not implement this method");
+}
+
 }  // namespace
 
 Failure Classify(const WireFailure& failure) {
+  if (failure.has_new_token) {
+    return {.kind = FailureKind::kNothingDone,
+            .error = MakeError(ErrorCode::kUnauthenticated, failure.message)};
+  }
   v1::Problem problem;
   if (FindProblem(failure.details, problem)) {
     Failure classified = FromProblem(problem);
@@ -107,6 +125,11 @@ Failure Classify(const WireFailure& failure) {
     case kPermissionDenied:
       return Final(ErrorCode::kPermissionDenied, failure.message);
     case kUnimplemented:
+      if (IsUnimplementedAtProxy(failure)) {
+        return {.kind = FailureKind::kNothingDone,
+                .error = MakeError(ErrorCode::kUnavailable,
+                                   failure.message + " (the response is not from Holdfast)")};
+      }
       // A gRPC server sends no message for a method that it does not know, so the text ends after
       // the endpoint.
       return Final(ErrorCode::kUnsupported,
@@ -117,6 +140,9 @@ Failure Classify(const WireFailure& failure) {
     case kUnauthenticated:
       return Final(ErrorCode::kUnauthenticated, failure.message);
     default:
+      if (failure.message.ends_with("status: 407")) {  // gRPC has no code for a proxy's login.
+        return Final(ErrorCode::kUnauthenticated, failure.message);
+      }
       // Also RESOURCE_EXHAUSTED: without the service's own word it may mean that the answer was too
       // large.
       return Failure{.kind = FailureKind::kUnknown,

@@ -94,6 +94,11 @@ std::string Hold::Impl::SlotFence() const {
                                 : std::string();
 }
 
+Result<std::vector<std::string>> Hold::Impl::SlotFences(std::uint32_t count) const {
+  const Grant grant = GrantOrEmpty();
+  return MakeSlotFences(grant.shared.has_value() ? 0 : grant.fencing_token, resource, count);
+}
+
 bool Hold::Impl::BeginWork() {
   if (!IsHeld()) {
     return false;
@@ -178,6 +183,10 @@ std::string Hold::slot_fence() const {
   return impl_->SlotFence();
 }
 
+Result<std::vector<std::string>> Hold::slot_fences(std::uint32_t count) const {
+  return impl_->SlotFences(count);
+}
+
 LockUpdate Hold::Current() const {
   return impl_->published.Current();
 }
@@ -247,6 +256,10 @@ std::optional<std::uint32_t> Work::slot() const {
 
 std::string Work::slot_fence() const {
   return impl_->SlotFence();
+}
+
+Result<std::vector<std::string>> Work::slot_fences(std::uint32_t count) const {
+  return impl_->SlotFences(count);
 }
 
 const std::string& Work::resource() const {

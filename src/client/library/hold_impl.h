@@ -109,6 +109,7 @@ class Hold::Impl : public std::enable_shared_from_this<Hold::Impl> {
   // Returns the fence of the grant, or an empty string if there is none yet.
   std::string Fence() const;
   std::string SlotFence() const;
+  Result<std::vector<std::string>> SlotFences(std::uint32_t count) const;
   Grant GrantOrEmpty() const { return published.Current().grant.value_or(Grant()); }
 
   // False if it is released already, or not held.

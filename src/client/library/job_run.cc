@@ -7,6 +7,7 @@
 #include "client/library/sharing.h"
 #include "common/base/check.h"
 #include "common/base/clock.h"
+#include "common/base/status_macros.h"
 
 namespace holdfast::client {
 namespace {
@@ -24,29 +25,42 @@ std::string WhyNotRecorded(const Result<RecordRunResult>& answer) {
 
 }  // namespace
 
-JobRun::JobRun(Client& client, AcquireRequest lock, Once once, std::stop_token stop)
-    : client_(client), lock_(std::move(lock)), once_(std::move(once)), stop_(std::move(stop)) {
+JobRun::JobRun(Client& client, AcquireRequest lock, Once once, std::optional<Duration> wait,
+               std::stop_token stop)
+    : client_(client),
+      lock_(std::move(lock)),
+      call_(std::move(once), wait, BootNow()),
+      stop_(std::move(stop)) {
   result_.lock.state = LockState::kNotAcquired;
   result_.lock.resource = lock_.resource;
 }
 
-bool JobRun::Check() {
-  if (once_.period != Duration::zero() && !once_.key.empty() && due_.key.empty()) {
-    result_.lock.error =
-        InvalidArgument("key", "absent with a period", "a run has either a period or a key");
-    return false;
-  }
-  if (const Status valid = RequireExclusive(lock_, "a job that runs once"); !valid.ok()) {
-    result_.lock.error = valid.error();
-    return false;
-  }
+Status JobRun::Validate() const {
   if (!lock_.request_id.empty()) {
-    result_.lock.error =
-        InvalidArgument("request_id", "empty",
-                        "a job that runs once may need several requests, which get their own IDs");
-    return false;
+    return InvalidArgument(
+        "request_id", "empty",
+        "a job that runs once may need several requests, which get their own IDs");
   }
-  const auto answer = client_.CheckRun(lock_.resource, once_, lock_.namespace_name, stop_);
+  return RequireExclusive(lock_, "a job that runs once");
+}
+
+Result<CheckRunResult> JobRun::SendCheck() {
+  HF_RETURN_IF_ERROR(Validate());
+  const Once& once = call_.once();
+  if (once.is_periodic() || !once.time_zone.empty()) {
+    auto answer = client_.CheckPeriod(lock_.resource, once, call_.Elapsed(BootNow()),
+                                      lock_.namespace_name, stop_);
+    // An older service can only say which period it is now.
+    if (answer.ok() || answer.error().code != ErrorCode::kUnsupported ||
+        once.calendar != Calendar::kNone) {
+      return answer;
+    }
+  }
+  return client_.CheckRun(lock_.resource, once, lock_.namespace_name, stop_);
+}
+
+bool JobRun::Check() {
+  const Result<CheckRunResult> answer = SendCheck();
   result_.lock.error.reset();
   result_.lock.refusal.reset();
   if (stop_.stop_requested()) {
@@ -61,17 +75,49 @@ bool JobRun::Check() {
     result_.done = *done;
   } else {
     due_ = std::get<DueRun>(*answer);
+    call_.RecordDue(due_);
     result_.key = due_.key;
-    if (once_.key.empty()) {
-      once_.key = due_.key;  // Later checks also ask about the period in which the caller came.
+    result_.missed = call_.IsMissed(BootNow());
+    if (result_.missed) {
+      result_.lock.refusal.emplace().code = RefusalCode::kWaitTimeout;
     }
-    return true;
+    return !result_.missed;
   }
   return false;
 }
 
-bool JobRun::CheckAfterRefusal() {
-  return !Check() && result_.done.has_value();
+std::optional<Duration> JobRun::WaitLeft() const {
+  return call_.WaitLeft(BootNow());
+}
+
+Duration JobRun::PlanWait(Duration wait_max) {
+  const std::optional<Duration> left = WaitLeft();
+  is_last_wait_ = left.has_value() && *left <= wait_max;
+  return is_last_wait_ ? *left : wait_max;
+}
+
+bool JobRun::KeepsWaiting(const LockUpdate& end) const {
+  if (result_.missed || stop_.stop_requested() || IsDeliberate(end.cause) ||
+      WaitLeft() == Duration::zero()) {
+    return false;
+  }
+  if (end.refusal.has_value() && end.refusal->code == RefusalCode::kWaitTimeout) {
+    return !is_last_wait_;
+  }
+  return AsksAgain(end, /*asked_before=*/true) ||
+         (end.error.has_value() && IsTemporary(*end.error));
+}
+
+void JobRun::GiveUp(LockUpdate end) {
+  if (result_.missed ||
+      (end.refusal.has_value() && !due_.key.empty() && !Check() && result_.done.has_value())) {
+    return;
+  }
+  const bool has_timed_out = end.refusal.has_value()
+                                 ? end.refusal->code == RefusalCode::kWaitTimeout
+                                 : end.error.has_value() && IsTemporary(*end.error);
+  result_.missed = result_.missed || (has_timed_out && call_.WaitsUntilMissed());
+  result_.lock = std::move(end);
 }
 
 void JobRun::Record(const std::string& lease_id, const std::function<bool()>& may_retry) {

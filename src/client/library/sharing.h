@@ -2,7 +2,9 @@
 // service that has no shared locks.
 #pragma once
 
+#include <cstdint>
 #include <string>
+#include <vector>
 
 #include "holdfast/result.h"
 #include "holdfast/types.h"
@@ -14,6 +16,11 @@ Status CheckLockMode(const AcquireRequest& request, bool is_campaign);
 
 // Fails if the request is shared. `what` is the subject of the message, such as "an election".
 Status RequireExclusive(const AcquireRequest& request, const std::string& what);
+
+// Returns the fences with which an exclusive holder takes the first `count` slots of its lock from
+// their former holders. A token of 0 means that the caller is no such holder, which is an error.
+Result<std::vector<std::string>> MakeSlotFences(std::uint64_t token, const std::string& resource,
+                                                std::uint64_t count);
 
 // Adds what shared locks need to an error that says that the service does not support a request.
 // It returns other errors unchanged.

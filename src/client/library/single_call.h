@@ -32,6 +32,9 @@ class SingleCall : public Machine {
     needs_retry_ = std::move(needs_retry);
   }
 
+  // Makes each attempt send what `make` returns at that time.
+  void RemakeWith(std::function<RawRequest(BootTime now)> make) { remake_ = std::move(make); }
+
   // Ends the call without its response. Advance must follow.
   void Abandon() {
     if (!std::exchange(done_, true)) {
@@ -42,7 +45,7 @@ class SingleCall : public Machine {
 
   void Advance(BootTime now, std::vector<Outgoing>& out) override {
     if (const auto order = done_ ? std::nullopt : call_.Poll(now)) {
-      out.push_back({*order, request_});
+      out.push_back({*order, remake_ ? remake_(now) : request_});
     }
     if (!done_ && call_.error().has_value()) {
       done_ = true;
@@ -72,6 +75,7 @@ class SingleCall : public Machine {
   RawRequest request_;
   Completion completion_;
   std::function<bool(const std::string&)> needs_retry_;
+  std::function<RawRequest(BootTime)> remake_;
   bool done_ = false;
 };
 

@@ -306,7 +306,8 @@ class Transport::Impl {
                           .grpc_code = status_.error_code(),
                           .message = endpoint_name() + ": " + status_.error_message(),
                           .details = status_.error_details(),
-                          .retry_here = std::move(retry_here)};
+                          .retry_here = std::move(retry_here),
+                          .method = request_.method};
       const Failure classified = Classify(failure);
       Event event{Event::Kind::kFailure, id_, {}, std::move(failure), {}};
       if (!cancelled_ && NeedsNewConnection(classified)) {
@@ -502,9 +503,7 @@ class Transport::Impl {
     if (outcome.event.has_value() && outcome.event->kind == Event::Kind::kFailure &&
         outcome.event->failure.grpc_code == grpc::StatusCode::UNAUTHENTICATED &&
         RenewToken(operations_.at(outcome.event->id)->token())) {
-      outcome.event->failure.grpc_code = grpc::StatusCode::UNAVAILABLE;
-      outcome.event->failure.sent = false;
-      outcome.event->failure.details.clear();
+      outcome.event->failure.has_new_token = true;
     }
     if (outcome.event.has_value() && operations_.at(outcome.event->id)->cancelled()) {
       outcome.event.reset();

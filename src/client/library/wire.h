@@ -104,6 +104,8 @@ struct WireFailure {
   std::string message;
   std::string details;  // the status' details: a serialized holdfast.v1.RpcStatus, or nothing
   std::string retry_here = {};  // The value of the trailer holdfast-retry-here.
+  std::string method = {};      // The path of the RPC.
+  bool has_new_token = false;   // After UNAUTHENTICATED: the next attempt sends another token.
 };
 
 // What it means: the service's own word, if it sent a Problem; else nothing was done only if

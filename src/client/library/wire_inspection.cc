@@ -139,8 +139,9 @@ Result<DetailedDescription> DecodeDetailedDescription(std::string_view body) {
   if (!lock.ok() || !Parse(body, from)) {
     return lock.ok() ? Unreadable("describe") : lock.error();
   }
-  return DetailedDescription{std::move(*lock), ProcessIn(from.holder()),
-                             from.holder().break_reason()};
+  return DetailedDescription{
+      std::move(*lock), ProcessIn(from.holder()), from.holder().break_reason(),
+      from.has_last_success() ? std::optional(RunRecordOf(from.last_success())) : std::nullopt};
 }
 
 Result<StatusWithAlarms> DecodeStatusWithAlarms(std::string_view body) {

@@ -67,7 +67,7 @@ TEST(Classify, WithoutItOnlyWhatWasNotSentIsNothingDone) {
       {true, 8, FailureKind::kUnknown, ErrorCode::kUnknownOutcome},   // RESOURCE_EXHAUSTED
       {true, 3, FailureKind::kFinal, ErrorCode::kInvalidArgument},
       {true, 7, FailureKind::kFinal, ErrorCode::kPermissionDenied},
-      {true, 12, FailureKind::kFinal, ErrorCode::kUnsupported},
+      {true, 12, FailureKind::kNothingDone, ErrorCode::kUnavailable},
       {true, 16, FailureKind::kFinal, ErrorCode::kUnauthenticated},
   };
   for (const Case& test : cases) {
@@ -77,6 +77,21 @@ TEST(Classify, WithoutItOnlyWhatWasNotSentIsNothingDone) {
       EXPECT_EQ(failure.error.code, test.error) << test.grpc_code;
     }
   }
+}
+
+TEST(Classify, OnlyHoldfastSaysThatAMethodIsUnsupported) {
+  const auto code = [](int grpc_code, const std::string& message, const std::string& method) {
+    return Classify({true, grpc_code, "host:1: " + message, {}, {}, "/holdfast.v1.Locks/" + method})
+        .error.code;
+  };
+  EXPECT_EQ(code(12, "", "CheckRun"), ErrorCode::kUnsupported);
+  EXPECT_EQ(code(12, "this listener does not implement this method", "Acquire"),
+            ErrorCode::kUnsupported);
+  EXPECT_EQ(code(12, "", "Acquire"), ErrorCode::kUnavailable);
+  EXPECT_EQ(code(12, "Received http2 header with status: 404", "CheckRun"),
+            ErrorCode::kUnavailable);
+  EXPECT_EQ(code(2, "Received http2 header with status: 407", "CheckRun"),
+            ErrorCode::kUnauthenticated);
 }
 
 TEST(Encode, AcquireCarriesEveryField) {

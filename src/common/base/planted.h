@@ -179,7 +179,7 @@ enum class Bug {
   kCalendarDayInUtc,     // a calendar period ignores its time zone
   kTakeoverUsesNextPeriod,  // the check under the lock asks about the current period
   kCallerOutwaitsRecord,    // a periodic caller waits for ever
-  kNeverReturns,         // a displaced holder stays on the node to which it has moved
+  kNeverReturns,            // a displaced holder stays on the node to which it has moved
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -291,6 +291,14 @@ Object DescribeAnswer(Format format, const client::DescribeResult& result, bool 
   return answer;
 }
 
+Object RunFields(const client::RunRecord& record) {
+  return {{"key", record.run.key},
+          {"succeeded_at", FormatRfc3339(record.run.succeeded_at)},
+          {"owner", record.run.owner},
+          {"fencing_token", Token(record.run.fencing_token)},
+          {"remaining_ms", ToMillis(record.remaining)}};
+}
+
 Object ListRow(Format format, const client::ListItem& item) {
   Object row = {{"resource", item.resource},
                 NameField(item.resource),

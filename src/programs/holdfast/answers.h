@@ -29,6 +29,8 @@ Object ReleaseAnswer(const client::ReleaseResult& result, const std::string& lea
 // `is_for_all` is false if the break has named one holder.
 Object BreakAnswer(Format format, const client::BreakResult& result, bool is_for_all);
 Object DescribeAnswer(Format format, const client::DescribeResult& result, bool has_more_holders);
+// Returns everything about a record but its lock.
+Object RunFields(const client::RunRecord& record);
 Object ListRow(Format format, const client::ListItem& item);
 Object WatchLine(Format format, const client::WatchItem& item);
 Object OpenSessionAnswer(const client::OpenSessionResult& result);

@@ -104,11 +104,13 @@ void AddFeatureLevelCommand(CommandLine& line) {
                  "Enable the features of a newer release on the cluster. Run it after all nodes "
                  "have been upgraded. It cannot be undone, and older releases refuse to open the "
                  "data afterwards. `holdfast status` shows the current level.")
-      .Number("LEVEL", *level,
-              "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
-              "central pools, Kubernetes Leases and long lock names; 6: shared locks, jobs that "
-              "run once, plans of keys, usage by window, waiting for a turn, "
-              "lifting a promotion block, and the cause of a dropped waiter")
+      .Number(
+          "LEVEL", *level,
+          "Level to enable. 2: quota; 3: Redis locks and tokens for Redlock; 4: regions; 5: "
+          "central pools, Kubernetes Leases and long lock names; 6: shared locks, jobs that "
+          "run once, plans of keys, usage by window, waiting for a turn, "
+          "lifting a promotion block, and the cause of a dropped waiter; 7: identities in the log, "
+          "calendar periods, and forgetting a run")
       .Required()
       .Example("holdfast feature-level 2")
       .Exits({kOutcomeUnknown, kNotAcquired})

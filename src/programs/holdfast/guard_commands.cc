@@ -4,9 +4,11 @@
 
 #include "client/connect/service.h"
 #include "client/exec/signals.h"
+#include "client/library/sharing.h"
 #include "common/base/environment.h"
 #include "common/base/errors.h"
 #include "common/base/text.h"
+#include "common/base/value_text.h"
 #include "guard/guard.h"
 #include "holdfast/fenced_file.h"
 #include "programs/holdfast/verbs.h"
@@ -61,10 +63,13 @@ int FailFenceCheck(const Invocation& invocation, const FenceFlags& flags, const 
   return ExitCodeOf(error);
 }
 
+std::string VariableOrEmpty(const char* name) {
+  const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): one thread
+  return value == nullptr ? "" : value;
+}
+
 int CheckFence(const Invocation& invocation, const FenceFlags& flags) {
-  const char* inherited =
-      std::getenv("HOLDFAST_FENCE");  // NOLINT(concurrency-mt-unsafe): one thread
-  const std::string fence = flags.fence.value_or(inherited == nullptr ? "" : inherited);
+  const std::string fence = flags.fence.value_or(VariableOrEmpty("HOLDFAST_FENCE"));
   const std::string file = flags.file.substr(0, flags.file.find_last_not_of('/') + 1);
   if (file.empty()) {
     return FailFenceCheck(
@@ -103,6 +108,22 @@ int CheckFence(const Invocation& invocation, const FenceFlags& flags) {
                 verdict);
   }
   return write.written() ? kDone : check.verdict == FenceVerdict::kStale ? kOwnershipLost : kUsage;
+}
+
+int PrintSlotFences(const Invocation& invocation, std::uint64_t count) {
+  const std::string token = VariableOrEmpty("HOLDFAST_FENCING_TOKEN");
+  const bool is_shared = !VariableOrEmpty("HOLDFAST_SLOT").empty() ||
+                         !VariableOrEmpty("HOLDFAST_FENCE").starts_with(token + "@");
+  const auto fences = client::MakeSlotFences(is_shared ? 0 : ParseCount(token).value_or(0),
+                                             VariableOrEmpty("HOLDFAST_RESOURCE"), count);
+  if (!fences.ok()) {
+    return Fail(invocation, fences.error().WithContext("under `holdfast lock NAME --`"));
+  }
+  for (const std::string& fence : *fences) {
+    invocation.format == Format::kJson ? PrintLine(invocation.format, {{"fence", fence}})
+                                       : PrintRaw(fence + "\n");
+  }
+  return kDone;
 }
 
 }  // namespace
@@ -153,6 +174,17 @@ void AddGuardCommands(CommandLine& line) {
       .Example("holdfast lock reports -- holdfast fence check report.csv -- mv new.csv report.csv")
       .Exits({kDamaged, kOwnershipLost})
       .Run([check](const Invocation& invocation) { return CheckFence(invocation, *check); });
+
+  const auto count = std::make_shared<std::optional<std::uint64_t>>();
+  line.Local("fence slots", kGuardsChapter,
+             "Print a fence for each slot of a semaphore, one per line. Run it under an exclusive "
+             "`holdfast lock`, and present each fence to its slot's guard, which then rejects the "
+             "slot's former holders.")
+      .Number("COUNT", *count, "Number of slots, which is the semaphore's limit")
+      .Required()
+      .Example("holdfast lock gpus --wait 1h -- holdfast fence slots 4")
+      .Exits({})
+      .Run([count](const Invocation& invocation) { return PrintSlotFences(invocation, **count); });
 }
 
 }  // namespace holdfast::cli

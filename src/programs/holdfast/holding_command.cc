@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include <absl/time/clock.h>
 #include <fmt/format.h>
 
 #include "client/connect/service.h"
@@ -152,9 +153,39 @@ int SayEnd(const Invocation& invocation, const HoldingCommand& holding, const ex
   return end.exit_code;
 }
 
+// Its exit code is never --conflict-exit-code, because no machine may have run the job.
+int SayMissed(const Invocation& invocation, const HoldingCommand& holding,
+              const client::RunOnceResult& job) {
+  Object object = EndOf(holding, "RUN_MISSED", kNotAcquired);
+  object.push_back({"key", job.key});
+  std::string reason = "it is too late to start it";
+  if (job.lock.error.has_value()) {
+    reason = job.lock.error->message;
+    object.push_back({"error", reason});
+  } else if (job.lock.refusal.has_value() && job.lock.refusal->holder.has_value()) {
+    reason = "the lock is still held by " + job.lock.refusal->holder->owner;
+  }
+  Say(invocation,
+      fmt::format("the run of {}{} was missed: {}", ReadableNameOf(holding),
+                  job.key.empty() ? "" : " for " + job.key, reason),
+      object);
+  return kNotAcquired;
+}
+
+// A day of UTC can contain two local midnights, for example when summer time begins.
+bool SkipsLocalDay(const client::Once& once, WallTime succeeded_at) {
+  const auto day_of = [](absl::Time time) { return absl::ToCivilDay(time, absl::LocalTimeZone()); };
+  return once.period == std::chrono::days(1) &&
+         day_of(absl::FromUnixMillis(ToMillis(succeeded_at.time_since_epoch())) +
+                absl::Minutes(1)) < day_of(absl::Now());
+}
+
 // Reports a job that has not run, or whose success has no record.
 int SayJobEnd(const Invocation& invocation, const HoldingCommand& holding,
               const client::RunOnceResult& job, const client::Client& client) {
+  if (job.missed) {
+    return SayMissed(invocation, holding, job);
+  }
   if (job.outcome == client::RunOnceResult::Outcome::kNotRun) {
     HoldingCommand plain = holding;
     plain.conflict_exit_code.reset();  // At a limit, no other machine can run the job either.
@@ -175,21 +206,35 @@ int SayJobEnd(const Invocation& invocation, const HoldingCommand& holding,
                                {"fencing_token", Token(done.fencing_token)},
                                {"succeeded_at", FormatRfc3339(done.succeeded_at)}});
   Say(invocation,
-      fmt::format("{} is already done for {}: it succeeded at {}{}", ReadableNameOf(holding),
-                  job.key, time, done.owner.empty() ? "" : " on " + done.owner),
+      fmt::format("{} is already done for {}: it succeeded at {}{}{}", ReadableNameOf(holding),
+                  job.key, time, done.owner.empty() ? "" : " on " + done.owner,
+                  SkipsLocalDay(*holding.once, done.succeeded_at)
+                      ? "; that was yesterday in local time, which needs --once-per day --time-zone"
+                      : ""),
       object);
   return code;
+}
+
+// Reports a call that ends without having held the lock with its job due.
+int GiveUpJob(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapper& wrapper,
+              const client::Client& client, client::JobRun& job, client::LockUpdate end) {
+  wrapper.Interruptible([&] { job.GiveUp(std::move(end)); });
+  return job.result().missed || job.result().done.has_value()
+             ? SayJobEnd(invocation, holding, job.result(), client)
+             : SayNotAcquired(invocation, holding, job.result().lock, client.LastHome());
 }
 
 // Makes the first check of a job, so that one which is done needs no lock.
 bool CheckJob(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapper& wrapper,
               client::Client& client, client::JobRun& job) {
-  // The default wait has no limit, but a wrong address must not make a cron job hang for ever.
-  Patience patience(holding.wait.value_or(Duration::zero()));
+  Patience patience(job.WaitLeft());
+  const std::uint32_t level = holding.once->calendar != client::Calendar::kNone
+                                  ? core::kCalendarLevel
+                                  : core::RunMessages::kFirstLevel;
   bool is_due = false;
   do {
     wrapper.Interruptible([&] {
-      LevelNotice level_notice(invocation, client, core::RunMessages::kFirstLevel);
+      LevelNotice level_notice(invocation, client, level);
       is_due = job.Check();
       if (!job.result().lock.error.has_value()) {
         level_notice.Print();
@@ -197,6 +242,15 @@ bool CheckJob(const Invocation& invocation, const HoldingCommand& holding, exec:
     });
   } while (job.result().lock.error.has_value() && patience.GoesOn(*job.result().lock.error));
   return is_due;
+}
+
+// Reports a call that a check or the record has ended.
+int SayCheckEnd(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapper& wrapper,
+                const client::Client& client, client::JobRun& job) {
+  const client::RunOnceResult& result = job.result();
+  return result.outcome == client::RunOnceResult::Outcome::kNotRun && result.lock.error.has_value()
+             ? GiveUpJob(invocation, holding, wrapper, client, job, result.lock)
+             : SayJobEnd(invocation, holding, result, client);
 }
 
 // Does what is left after the last attempt to run the command, and returns the exit code.
@@ -211,15 +265,17 @@ int Finish(const Invocation& invocation, const HoldingCommand& holding, exec::Wr
   if (job == nullptr) {
     return SayEnd(invocation, holding, end, client);
   }
-  bool is_about_job = end.kind == exec::RunEnd::Kind::kSkipped ||
-                      job->result().outcome == client::RunOnceResult::Outcome::kNotRecorded;
-  if (end.kind == exec::RunEnd::Kind::kNotAcquired && end.lock.refusal.has_value()) {
-    wrapper.Interruptible([&] { is_about_job = job->CheckAfterRefusal(); });
-  } else if (job->result().outcome == client::RunOnceResult::Outcome::kSucceeded) {
+  if (end.kind == exec::RunEnd::Kind::kNotAcquired) {
+    return GiveUpJob(invocation, holding, wrapper, client, *job, end.lock);
+  }
+  if (end.kind == exec::RunEnd::Kind::kSkipped ||
+      job->result().outcome == client::RunOnceResult::Outcome::kNotRecorded) {
+    return SayCheckEnd(invocation, holding, wrapper, client, *job);
+  }
+  if (job->result().outcome == client::RunOnceResult::Outcome::kSucceeded) {
     end.kind = exec::RunEnd::Kind::kCommandEnded;  // The record proves that it held the lock.
   }
-  return is_about_job ? SayJobEnd(invocation, holding, job->result(), client)
-                      : SayEnd(invocation, holding, end, client);
+  return SayEnd(invocation, holding, end, client);
 }
 
 // What the namespace says where the command line says nothing.
@@ -297,19 +353,15 @@ bool LacksLevel(const exec::RunEnd& end) {
          NeedsLevel(*end.lock.error);
 }
 
-// Returns whether a wait without a limit goes on with a new request.
+// Returns whether the wait goes on with a new request.
 bool KeepsWaiting(const HoldingCommand& holding, const exec::RunEnd& end,
                   const client::JobRun* job) {
-  if (holding.wait.has_value()) {
-    return false;
-  }
   if (end.kind == exec::RunEnd::Kind::kSkipped) {
-    const std::optional<Error>& error = job->result().lock.error;
-    return error.has_value() && client::IsTemporary(*error);
+    return job->result().lock.error.has_value() && job->KeepsWaiting(job->result().lock);
   }
   return end.kind == exec::RunEnd::Kind::kNotAcquired &&
-         (holding.goal.value.has_value() || !client::IsDeliberate(end.lock.cause)) &&
-         AsksAgain(end.lock, true);
+         (job != nullptr ? job->KeepsWaiting(end.lock)
+                         : !holding.wait.has_value() && AsksAgain(end.lock, true));
 }
 
 // `typed_signal`: that was typed at the terminal and ended it, or 0.
@@ -317,24 +369,31 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
         client::Client& client, int& typed_signal) {
   client::LockGoal goal = holding.goal;
   goal.acquire.wait = holding.wait.value_or(Duration::zero());
-  Patience patience(holding.wait);
-  const auto job = holding.once.has_value()
-                       ? std::make_unique<client::JobRun>(client, goal.acquire, *holding.once)
-                       : nullptr;
+  const auto job = holding.once.has_value() ? std::make_unique<client::JobRun>(
+                                                  client, goal.acquire, *holding.once, holding.wait)
+                                            : nullptr;
   if (job != nullptr && !CheckJob(invocation, holding, wrapper, client, *job)) {
-    return SayJobEnd(invocation, holding, job->result(), client);
+    return SayCheckEnd(invocation, holding, wrapper, client, *job);
   }
+  Patience patience(job != nullptr ? job->WaitLeft() : holding.wait);
+  const auto fail = [&](const Error& error) {
+    client::LockUpdate end;
+    end.error = error;
+    return job != nullptr ? GiveUpJob(invocation, holding, wrapper, client, *job, end)
+                          : SayError(invocation, error);
+  };
   if (const Status filled = FillFromPolicy(invocation, holding, wrapper, client, patience, goal);
       !filled.ok()) {
-    return SayError(invocation, filled.error());
+    return fail(filled.error());
   }
+  const Duration wait_max = holding.wait.has_value() ? Duration::max() : goal.acquire.wait;
   const auto times = StopTimesOf(holding, *goal.acquire.ttl);
   if (!times.ok()) {
     return SayError(invocation, times.error());
   }
   if (const Status warned = WarnBefore(invocation, holding, wrapper, client, patience);
       !warned.ok()) {
-    return SayError(invocation, warned.error());
+    return fail(warned.error());
   }
   goal.stop_time = times->Sum();
   client.SetLinger(goal.stop_time);  // if this process is killed, its command is yet to be stopped
@@ -343,6 +402,9 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   wrapper.Interruptible(
       [&] { level_notice.emplace(invocation, client, LevelOfLock(goal.acquire)); });
   const auto begin = [&](client::LockCallback on_update) {
+    if (job != nullptr) {
+      goal.acquire.wait = job->PlanWait(wait_max);
+    }
     return client.Lock(goal, level_notice->PrintOnGrant(std::move(on_update)));
   };
   for (bool raised_level = false;;) {

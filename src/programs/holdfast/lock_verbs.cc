@@ -12,6 +12,7 @@
 #include "common/base/id.h"
 #include "common/base/lock_name.h"
 #include "common/base/share.h"
+#include "common/base/value_text.h"
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/holding_command.h"
@@ -407,11 +408,27 @@ struct LockOptions {
   bool leave_daemons = false;
   std::vector<std::string> command;
   std::optional<Duration> max_hold;
-  std::optional<Duration> once_per;
+  std::optional<client::Once> once_per;
+  std::string time_zone;
   std::optional<std::string> once_key;
   std::optional<Duration> remember;
   ModeOptions mode;
 };
+
+Result<client::Once> ParsePeriod(const std::string& field, std::string_view text) {
+  for (const auto& [word, calendar] : {std::pair{"day", client::Calendar::kDay},
+                                       {"week", client::Calendar::kWeek},
+                                       {"month", client::Calendar::kMonth}}) {
+    if (text == word) {
+      return client::Once{.calendar = calendar};
+    }
+  }
+  if (const std::optional<Duration> period = ParseDuration(text)) {
+    return client::Once{*period};
+  }
+  return InvalidArgument(field, "day, week, month, or a number with a unit: s, m, h or d",
+                         fmt::format("\"{}\" is not a period such as day, 1h or 90s", text));
+}
 
 // The service checks the values. This names the flags of a combination that makes no sense.
 Status CheckOnceOptions(const LockOptions& options) {
@@ -424,8 +441,14 @@ Status CheckOnceOptions(const LockOptions& options) {
         "remember", "given together with --once",
         "--once KEY and --remember TIME need each other, as in --once v42 --remember 365d");
   }
-  if (options.once_per == Duration::zero()) {
+  if (options.once_per.has_value() && !options.once_per->is_periodic()) {
     return InvalidArgument("period", "1s to 366d", "--once-per is 0");
+  }
+  if (options.time_zone.empty() ==
+      (options.once_per.has_value() && options.once_per->calendar != client::Calendar::kNone)) {
+    return InvalidArgument("time_zone", "given together with --once-per day, week or month",
+                           "--time-zone and a period of the calendar need each other, as in "
+                           "--once-per day --time-zone Europe/London");
   }
   if ((options.once_per.has_value() || options.once_key.has_value()) &&
       (options.mode.shared || options.mode.limit.has_value())) {
@@ -440,11 +463,12 @@ int Lock(const Invocation& invocation, const LockOptions& options) {
   if (const Status valid = CheckOnceOptions(options); !valid.ok()) {
     return SayError(invocation, valid.error());
   }
-  std::optional<client::Once> once;
+  std::optional<client::Once> once = options.once_per;
   std::optional<Duration> wait = options.wait;
-  if (options.once_per.has_value() || options.once_key.has_value()) {
-    once = {options.once_per.value_or(Duration::zero()), options.once_key.value_or(""),
-            options.remember.value_or(Duration::zero())};
+  if (once.has_value()) {
+    once->time_zone = options.time_zone;
+  } else if (options.once_key.has_value()) {
+    once = {.key = *options.once_key, .remember = *options.remember};
   } else {
     wait = wait.value_or(Duration::zero());
   }
@@ -484,11 +508,13 @@ void AddLock(CommandLine& line) {
       .Command(options->command)
       .Time("--ttl", options->ttl, "TTL of the lease (the namespace's default, 30s)")
       .Time("--wait", options->wait,
-            "Wait in the queue for at most this long (0s: try once; no limit with --once-per or "
-            "--once)")
-      .Time("--once-per", options->once_per,
-            "Run the command only until it has succeeded once in each period of this length, on "
-            "any machine; afterwards exit with 0")
+            "Wait in the queue for at most this long (0s: try once; with --once no limit, and "
+            "with --once-per until the run is missed)")
+      .Parsed("--once-per", "TIME", options->once_per, ParsePeriod,
+              "Run the command only until it has succeeded once in each day, week or month, or in "
+              "each period of this length, on any machine; afterwards exit with 0")
+      .Text("--time-zone", options->time_zone,
+            "Time zone of that day, week or month, such as Europe/London")
       .Text("--once", options->once_key,
             "Do the same for this key, such as a date; HOLDFAST_RUN_KEY has the key or the period")
       .Time("--remember", options->remember,
@@ -511,7 +537,7 @@ void AddLock(CommandLine& line) {
   verb.Example(
           "holdfast lock backups/db --ttl 30s --wait 10m -- pg_dump -f db.dump db\n"
           "  holdfast lock gpus --limit 4 --wait 1h -- ./train\n"
-          "  holdfast lock reports --once-per 1h -- ./send-report")
+          "  holdfast lock reports --once-per day --time-zone Europe/London -- ./send-report")
       .Exits({kOutcomeUnknown, kNotAcquired, kOwnershipLost})
       .Note(kCommandExits)
       .Run([options](const Invocation& invocation) { return Lock(invocation, *options); });

@@ -41,22 +41,24 @@ Result<std::vector<client::Holder>> ListAllHolders(client::Client& client,
 
 int Describe(const Invocation& invocation, const DescribeOptions& options) {
   return WithClient(invocation, [&](client::Client& client) {
-    auto lock = client.Describe(options.resource);
-    if (!lock.ok()) {
-      return Fail(invocation, lock.error());
+    auto described = client.DescribeInDetail(options.resource);
+    if (!described.ok()) {
+      return Fail(invocation, described.error());
     }
-    const bool has_more =
-        lock->sharing.has_value() && lock->holders.size() < lock->sharing->holders;
+    client::DescribeResult& lock = described->lock;
+    const bool has_more = lock.sharing.has_value() && lock.holders.size() < lock.sharing->holders;
     if (has_more && options.all_holders) {
       auto holders = ListAllHolders(client, options.resource);
       if (!holders.ok()) {
         return Fail(invocation, holders.error());
       }
-      lock->holders = std::move(*holders);
+      lock.holders = std::move(*holders);
     }
-    Print(invocation.format,
-          WithHome(DescribeAnswer(invocation.format, *lock, has_more && !options.all_holders),
-                   client.LastHome()));
+    Object answer = DescribeAnswer(invocation.format, lock, has_more && !options.all_holders);
+    if (described->last_success.has_value()) {
+      answer.push_back({"last_success", RunFields(*described->last_success)});
+    }
+    Print(invocation.format, WithHome(std::move(answer), client.LastHome()));
     return static_cast<int>(kDone);
   });
 }
@@ -67,7 +69,8 @@ void AddDescribe(CommandLine& line) {
                  "Show a lock's holder, queue and recent history. The output includes the fencing "
                  "token, how long the lock has been held, the time left on the lease, and the "
                  "cause of each recent change. For a shared lock, it shows the permits in use, the "
-                 "holders with their slots, and the waiter that blocks the queue.")
+                 "holders with their slots, and the waiter that blocks the queue. For a job that "
+                 "runs once, it shows the last success.")
       .Text("NAME", options->resource, "Name of the lock")
       .Required()
       .Flag("--all-holders", options->all_holders,

@@ -29,6 +29,7 @@ int main(int argc, char** argv) {
   AddNamespaceVerbs(line);
   AddNamespaceTransfer(line);
   AddBlockCommands(line);
+  AddRunCommands(line);
   AddQuotaCommands(line);
   AddQuotaInspectCommands(line);
   AddQuotaDemoCommand(line);

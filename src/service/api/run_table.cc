@@ -53,8 +53,7 @@ Status WriteRunRefusal(const core::Outcome& outcome, const engine::Reply& reply,
 }
 
 template <typename Request>
-Status WriteCheckRun(const Request& request, engine::Reply& reply,
-                     v1::CheckRunResponse& response) {
+Status WriteCheckRun(const Request& request, engine::Reply& reply, v1::CheckRunResponse& response) {
   const auto outcome = OutcomeIn(reply, request.namespace_());
   if (!outcome.ok()) {
     return outcome.error();
@@ -209,8 +208,9 @@ constinit const RespCall kCheckRunCall{"HOLDFAST.CHECKRUN",
                                        "name [PERIOD ms] [KEY key] [REMEMBER ms] [NAMESPACE ns]", 1,
                                        Plain<ReadRespCheckRun>};
 constinit const RespCall kCheckPeriodCall{
-    "HOLDFAST.CHECKPERIOD", "name PERIOD ms|DAY zone|WEEK zone|MONTH zone [ELAPSED ms] [NAMESPACE ns]",
-    1, Plain<ReadRespCheckPeriod>};
+    "HOLDFAST.CHECKPERIOD",
+    "name PERIOD ms|DAY zone|WEEK zone|MONTH zone [ELAPSED ms] [NAMESPACE ns]", 1,
+    Plain<ReadRespCheckPeriod>};
 constinit const RespCall kRecordRunCall{"HOLDFAST.RECORDRUN",
                                         "name lease_id key remember_ms [NAMESPACE ns]", 4,
                                         Plain<ReadRespRecordRun>};

@@ -180,6 +180,21 @@ TEST(ForwardCodec, WhatIsCutOffOrTooLongIsRefused) {
   }
 }
 
+TEST(ForwardCodec, AReaderOfLevelSixLosesOnlyTheLastSuccessOfALock) {
+  core::ResourceView view;
+  view.queue.push_back({.share = core::Share{4}});
+  view.last_success = core::RunView{"job", {"v1"}};
+  const ForwardAnswer answer = core::View(std::move(view));
+  for (const std::uint32_t level : {6U, 7U}) {
+    ByteWriter out;
+    EncodeAnswer(answer, out, level);
+    const ForwardAnswer decoded = DecodedAnswer(out.Take()).value();
+    const auto& seen = std::get<core::ResourceView>(std::get<core::View>(decoded));
+    EXPECT_TRUE(seen.queue.at(0).share.has_value());
+    EXPECT_EQ(seen.last_success.has_value(), level == 7);
+  }
+}
+
 TEST(ForwardCodec, UnknownKindsAreRefused) {
   EXPECT_FALSE(DecodedRequest("\x09").ok());
   EXPECT_FALSE(DecodedRequest(std::string("\x02\x63", 2)).ok()) << "an unknown query";

@@ -262,7 +262,7 @@ Status Machine::AdmitAt(std::uint32_t level, const Command& command) const {
     return Error{
         ErrorCode::kUnsupported,
         (is_long             ? "a lock name whose escaped form has more than 255 bytes"
-         : has_calendar ? "a calendar period"
+         : has_calendar      ? "a calendar period"
          : change != nullptr ? std::string("a policy with ") + LatestFieldOf(change->patch).name
                              : NameOf(command)) +
             " needs feature level " + std::to_string(LevelOf(command)) +

@@ -28,7 +28,8 @@ bool IsOneOf(const engine::Request& request) {
 // After a restart, an agent asks for each of its shared holds at once, with a page of one holder.
 bool IsList(const engine::Request& request) {
   const auto* holders = RequestAs<core::ListHolders>(request);
-  return IsOneOf<core::List, core::ListRuns>(request) || (holders != nullptr && holders->page_size != 1);
+  return IsOneOf<core::List, core::ListRuns>(request) ||
+         (holders != nullptr && holders->page_size != 1);
 }
 
 // Higher feature levels have added nothing that a node sends to an agent unasked. This matters

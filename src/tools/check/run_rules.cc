@@ -49,6 +49,9 @@ std::string RunRules::Judge(const core::Batch& batch, const core::Command& comma
         found != successes().end() && (backlog || batch.time <= found->second.until);
     return has_record ? "" : done->key + " is done without a record";
   }
+  if (const auto* forget = std::get_if<core::ForgetRun>(&command.body)) {
+    successes().erase({forget->resource, forget->key});
+  }
   const auto* record = std::get_if<core::RecordRun>(&command.body);
   if (record == nullptr || !core::Succeeded(outcome)) {
     return {};

@@ -1,5 +1,5 @@
 // Checks I14. Only the holder of a lock records a run, the record lasts for as long as it was asked
-// to, and a job is reported as done only with such a record.
+// to or until it is forgotten, and a job is reported as done only with such a record.
 #pragma once
 
 #include <cstdint>

@@ -6,6 +6,8 @@ namespace holdfast::sim {
 namespace {
 
 constexpr const char* kJobLock = "job";
+// An administrator sometimes forgets this key, so only the log's checker judges it.
+constexpr const char* kForgottenKey = "key0";
 constexpr Duration kJobTtl = Seconds(2);
 constexpr Duration kJobRequestTimeout = Seconds(3);
 
@@ -49,6 +51,12 @@ void JobLoad::Begin(Machine& machine) {
   machine.check =
       dice_.OneIn(2) ? core::CheckRun{.resource = kJobLock, .period = Seconds(4)}
                      : core::CheckRun{kJobLock, "key" + std::to_string(dice_.Below(3)), Seconds(6)};
+  if (machine.check.period != Duration{} && dice_.OneIn(2)) {
+    machine.check.call = core::CallPeriod{dice_.UpTo(Seconds(4))};
+  } else if (machine.check.key == kForgottenKey && dice_.OneIn(2)) {
+    Serve({"admin", "default", core::ForgetRun{kJobLock, kForgottenKey}},
+          [](engine::Reply&& /*reply*/) {});
+  }
   After(machine, dice_.UpTo(Seconds(1)), [this, &machine] { Check(machine); });
 }
 
@@ -65,8 +73,11 @@ void JobLoad::Check(Machine& machine) {
            return Finish(machine);
          }
          if (const auto found = promised.find(due->key);
-             found != promised.end() && site_.now() < found->second) {
+             found != promised.end() && due->key != kForgottenKey && site_.now() < found->second) {
            site_.Violated("I14: a machine is told to run " + due->key + " after it was recorded");
+         }
+         if (machine.check.call.has_value()) {
+           machine.check = {kJobLock, due->key, due->remember};
          }
          machine.check.key = due->key;
          if (IsZero(machine.lease_id)) {

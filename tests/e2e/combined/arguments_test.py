@@ -54,7 +54,9 @@ class OptionOrder(Case):
             "--ttl": "3s", "--longest-ttl": "3s", "--wait": "20s", "--stop-time": "100ms", "--owner": "me",
             "--value": "v", "--conflict-exit-code": "9", "--metadata": "a=b", "--fence": "1@job",
             "--redis": redlock_test.Master(self.addCleanup).url, "--redis-timeout": "1s", "--max-hold": "1m",
-            "--once-per": "1h", "--once": "key", "--remember": "1m", "--limit": "3", "--permits": "2"}
+            "--once-per": "month", "--time-zone": "UTC", "--once": "key", "--remember": "1m", "--limit": "3",
+            "--permits": "2"}
+        periodic = {"--once-per", "--time-zone"}
         sharing = {"--shared", "--limit", "--permits"}
         helps = {subcommand: one for subcommand, one in pages_test.all_verbs().items() if "COMMAND [" in one.usage}
         self.assertLessEqual({"lock", "elect", "redlock", "fence check"}, set(helps))
@@ -63,9 +65,9 @@ class OptionOrder(Case):
             self.assertEqual(one.options, set(options))
             items = [(name, samples[name]) if kind else (name,) for name, kind in options.items() if name != "--help"]
             # --once-per, --once and sharing exclude each other, and a job that is done would not run again.
-            variants = [(["--"], {"--once-per"} | sharing), ([], {"--once", "--remember"} | sharing)]
+            variants = [(["--"], periodic | sharing), ([], {"--once", "--remember"} | sharing)]
             if sharing & set(options):
-                variants.append(([], {"--once-per", "--once", "--remember"}))
+                variants.append(([], periodic | {"--once", "--remember"}))
             for number, order in enumerate(balanced_orders([("NAME",), *items])):
                 name = self.path("file") if subcommand == "fence check" else f"{subcommand}/{number}"
                 for dashes, omitted in variants:

@@ -42,6 +42,7 @@ AUDITED_AS = {"Elections.Resign": "Release", "Elections.Observe": "Leader"}
 
 # Requests are filled in by the names of their fields (`Batch.request`). These methods need other values.
 SAMPLES = {
+    "Locks.CheckPeriod": {"period": "60s"},
     "Admin.SetFeatureLevel": {"level": 1},
     "Admin.LiftBlock": {"name": "default"},  # a namespace of a domain has no such block
     "Admin.RemoveNode": {"name": "nobody"},

@@ -13,6 +13,7 @@ from lib.resp import Resp
 ONCE = ("--once", "v1", "--remember", "7d")
 # No test sees the end of such a period.
 PER_YEAR = ("--once-per", "366d")
+MONTHLY = ("--once-per", "month", "--time-zone", "Asia/Kolkata")
 
 
 def address():
@@ -111,6 +112,54 @@ class OneServer(Case):
         self.assertEqual(job.wait().code, 74)
         self.assert_runs(server)
 
+    def test_a_job_whose_processes_were_stopped_does_not_count(self):
+        server = self.server()
+        answer = self.job(server, *ONCE, "--stop-time", "50ms", script="sleep 60 &")
+        self.assertEqual((answer.code, json.loads(answer.err.splitlines()[-1])["outcome"]), (74, "NOT_RECORDED"))
+        # A process that ends by itself within the stop time is a part of the success.
+        self.assertEqual(self.job(server, *ONCE, "--ttl", "5m", "--stop-time", "1m", script="(echo ran) &").code, 0)
+        self.assert_done(server)
+
+    def test_callers_behind_a_slow_job_leave_and_say_that_they_missed_their_run(self):
+        server = self.server()
+        slow = self.start(server.address, "slow", *ONCE, "--ttl", "5m")
+        self.wait_running(slow)
+        for options in ((), ("--wait", "1m"), ("--conflict-exit-code", "0")):
+            answer = self.job(server, "--once-per", "1s", *options)
+            self.assertEqual((answer.code, answer.out, json.loads(answer.err)["outcome"]), (75, "", "RUN_MISSED"))
+        self.assertEqual(server.json("describe", "job")["queue_length"], 0)
+        self.assertEqual(json.loads(self.job(server, *PER_YEAR, "--wait", "100ms").err)["outcome"], "WAIT_TIMEOUT")
+        self.assertEqual(server.json("status")["feature_level"], 6)
+
+    def test_the_default_wait_lasts_through_an_outage_until_the_run_is_missed(self):
+        server = self.server()
+        server.kill()
+        job = self.start(server.address, "late", *PER_YEAR, "--timeout", "300ms")
+        answer = self.job(server, "--once-per", "2s", "--timeout", "300ms")
+        self.assertEqual((answer.code, json.loads(answer.err.splitlines()[-1])["outcome"]), (75, "RUN_MISSED"))
+        self.assertEqual(self.job(server, *ONCE, "--timeout", "300ms", "--wait", "0s").code, 69)
+        server.start()
+        self.wait_running(job)
+        self.finish("late")
+        self.assertEqual(job.wait().code, 0)
+
+    def test_an_operator_sees_a_success_and_forgets_it(self):
+        server = self.server("--audit-log", self.path("audit"))
+        self.assert_runs(server)
+        first = self.job(server, *MONTHLY, "--owner", "ann")
+        self.assertEqual((first.out, json.loads(first.err)), ("ran\n", {"feature_level_raised_to": 7}))
+        key = self.assert_done(server, *MONTHLY)["key"]
+        last = server.json("describe", "job")["last_success"]
+        self.assertEqual((last["key"], last["owner"]), (key, "ann"))
+        self.assertEqual([run["key"] for run in server.json("runs", "list")["runs"]], ["v1", key])
+        self.assertEqual([run["key"] for run in server.json("runs", "list", "jo", "--last")["runs"]], [key])
+        self.assertTrue(server.json("runs", "forget", "job", key, "--reason", "wrong prices")["forgotten"])
+        self.assertFalse(server.json("runs", "forget", "job", key, code=75)["forgotten"])
+        harness.wait_audit(self.path("audit"), lambda line: (line.get("outcome"), line.get("reason")) == (
+            "FORGOTTEN", "wrong prices"), "the reason is audited")
+        server.restart()
+        self.assert_runs(server, *MONTHLY)
+
     def test_a_maximum_hold_stops_the_job_and_frees_the_lock(self):
         server = self.server()
         server.json("feature-level", "6")
@@ -123,6 +172,8 @@ class OneServer(Case):
         for options, field in ((("--once", "v1"), "remember"), (("--remember", "1d"), "remember"),
                                (("--once-per", "1h", *ONCE), "once"), (("--once-per", "0s"), "period"),
                                (("--once-per", "1500ms"), "period"), (("--once-per", "367d"), "period"),
+                               (("--once-per", "day"), "time_zone"), ((*PER_YEAR, *MONTHLY[2:]), "time_zone"),
+                               (("--once-per", "day", "--time-zone", "Europe/Lndon"), "time_zone"),
                                (("--once", "", "--remember", "1d"), "key"),
                                (("--once", "v" * 257, "--remember", "1d"), "key"),
                                (("--once", "v1", "--remember", "0s"), "remember"), (("--max-hold", "0s"), "max_hold")):
@@ -130,8 +181,6 @@ class OneServer(Case):
                 answer = self.job(server, *options)
                 self.assertEqual((answer.code, answer.out, json.loads(answer.err)["error"]["field"]), (64, "", field))
         self.assertEqual(server.json("status")["feature_level"], 1)
-        server.kill()
-        self.assertEqual(self.job(server, *ONCE, "--timeout", "300ms").code, 69)
 
     def test_the_limit_of_a_tenant_and_the_resp_commands(self):
         resp = address()
@@ -142,6 +191,9 @@ class OneServer(Case):
         client.call("HELLO", "3")
         check = ("HOLDFAST.CHECKRUN", "job", "KEY", "v1", "REMEMBER", "60000")
         self.assertEqual(client.call(*check)["outcome"], "DUE")
+        self.assertEqual(client.call("HOLDFAST.CHECKPERIOD", "job", "WEEK", "UTC")["outcome"], "DUE")
+        self.assertEqual(client.call("HOLDFAST.CHECKPERIOD", "job", "PERIOD", "1000", "ELAPSED", "2000")["outcome"],
+                         "MISSED")
         lease = client.call("HOLDFAST.ACQUIRE", "job")["lease_id"]
         self.assertEqual(client.call("HOLDFAST.RECORDRUN", "job", "1" * 32, "v1", "60000")["cause"], "NEVER_HELD")
         self.assertEqual(client.call("HOLDFAST.RECORDRUN", "job", lease, "v1", "60000")["outcome"], "RECORDED")
@@ -151,6 +203,7 @@ class OneServer(Case):
 
     def test_a_restore_keeps_the_records_of_its_backup_and_loses_the_later_ones(self):
         old = self.server(*ageing.SHORT_LOG)
+        self.assert_runs(old, *MONTHLY)
         self.assert_runs(old)
         facts = ageing.age(old)
         self.assertEqual(harness.run("backup", old.data_dir, self.path("backup")).code, 0)
@@ -161,6 +214,8 @@ class OneServer(Case):
         new = self.server(name="new")
         facts.check(new, recovered=True)
         self.assert_done(new)
+        self.assert_done(new, *MONTHLY)
+        self.assertEqual(new.json("describe", "job")["last_success"]["key"], "v1")
         self.assertEqual(json.loads(self.job(new, *PER_YEAR).err)["outcome"], "GRANTS_BLOCKED")
         new.json("namespace", "unblock", "--all", "--reason", "test")
         self.assert_runs(new, *PER_YEAR)
@@ -180,6 +235,8 @@ class Replicated(Case):
         self.assertIn("level 6", cluster.run("namespace", "set", "default", "--runs-per-tenant", "5").err)
 
         cluster.json("feature-level", "6")
+        self.assert_runs(agent, *PER_YEAR)
+        self.assertIn("feature level 7", self.job(agent, *MONTHLY).err)
         first = self.start(agent.address, "first", *ONCE, "--ttl", "1m")
         self.wait_running(first)
         second = self.start(cluster.endpoints, "second")
@@ -190,6 +247,11 @@ class Replicated(Case):
         answer = second.wait()
         self.assertEqual((answer.code, answer.out), (0, ""), answer)
         self.assert_done(agent)
+        cluster.json("feature-level", "7")
+        self.assert_runs(agent, *MONTHLY)
+        key = agent.json("describe", "job")["last_success"]["key"]
+        self.assertTrue(cluster.json("runs", "forget", "job", key)["forgotten"])
+        self.assertEqual(len(agent.json("runs", "list")["runs"]), 2)
 
     def test_a_domain_has_its_records_in_every_region_until_it_moves(self):
         etcd = Etcd(self.folder, 1)
@@ -206,12 +268,16 @@ class Replicated(Case):
 
         for node in (a, b):
             repeat(node, "region", "status", until=lambda status: status["renewed"] and len(status["regions"]) == 2)
-            node.json("feature-level", "6")
+            node.json("feature-level", "7")
         repeat(a, "namespace", "create", "eu.jobs", "--protection", "fenced", "--runs-per-tenant", "7")
         options = (*ONCE, "-n", "eu.jobs")
         repeat(b, "acquire", "probe", "-n", "eu.jobs")
         self.assert_runs(b, *options)
         self.assert_done(a, *options)
+        self.assert_runs(b, *MONTHLY, "-n", "eu.jobs")
+        key = b.json("describe", "job", "-n", "eu.jobs")["last_success"]["key"]
+        self.assertTrue(b.json("runs", "forget", "job", key, "-n", "eu.jobs")["forgotten"])
+        self.assertEqual([run["key"] for run in b.json("runs", "list", "-n", "eu.jobs")["runs"]], ["v1"])
 
         job = self.start(b.address, "moved", *PER_YEAR, "-n", "eu.jobs", "--ttl", "5m")
         self.wait_running(job)

@@ -1,6 +1,7 @@
 """The wall clock jumps by an hour either way, on the server and on clients, and nothing happens. The boot
 clock goes on while a machine is suspended: what that ends for a client is over when it wakes."""
 
+import datetime
 import json
 import os
 import shutil
@@ -65,6 +66,34 @@ class Clock(harness.TestCase):
         for shift in (1000 * HOUR, HOUR):
             self.jump(full_hour + shift)
             self.assertEqual(holdfast.run("lock", "job", "--once-per", "1h", "--", "echo", "ran").out, "ran\n")
+
+    def jump_to(self, text):
+        self.jump(round(datetime.datetime.fromisoformat(text).timestamp() - time.time()))
+
+    def test_a_takeover_after_midnight_keeps_its_day(self):
+        holdfast = self.server(env=self.env())
+        job = ("lock", "job", "--once-per", "1d", "--", "sh", "-c")
+        os.mkfifo(self.path("fail"))
+        self.jump_to("2031-05-01T23:50:00+00:00")
+        first = self.background(holdfast, *job, 'echo "$HOLDFAST_RUN_KEY"; cat "$0"; exit 1', self.path("fail"))
+        key = first.wait_line(lambda line: "PT86400S" in line, "the first run")
+        second = self.background(holdfast, *job, 'echo "$HOLDFAST_RUN_KEY"')
+        harness.wait_until(lambda: holdfast.json("describe", "job")["queue_length"], "the second machine waits")
+        self.jump_to("2031-05-02T00:05:00+00:00")
+        with open(self.path("fail"), "w", encoding="ascii"):
+            pass
+        self.assertEqual(second.wait().out.strip(), key.strip())
+        self.assertEqual(holdfast.run(*job, 'echo "$HOLDFAST_RUN_KEY"').out, "2031-05-02T00:00:00Z/PT86400S\n")
+
+    def test_a_local_day_runs_when_summer_time_begins_and_a_day_of_utc_says_why_it_does_not(self):
+        holdfast = self.server(env=self.env())
+        for midnight in ("2031-03-30T00:00:01+00:00", "2031-03-31T00:00:01+01:00"):
+            self.jump_to(midnight)
+            local = holdfast.run("lock", "local", "--once-per", "day", "--time-zone", "Europe/London", "--",
+                                 "sh", "-c", 'echo "$HOLDFAST_RUN_KEY"')
+            self.assertEqual(local.out, midnight[:10] + "\n")
+            utc = holdfast.run("lock", "utc", "--once-per", "1d", "--", "true", env=self.env(TZ="Europe/London"))
+        self.assertIn("--once-per day --time-zone", utc.err)
 
     def test_jumps_on_the_server(self):
         holdfast = self.server(env=self.env())

@@ -264,6 +264,9 @@ class Verbs(HttpCase):
         due = post("/v1/locks/check-run", resource="report", period="3600s")["due"]
         self.assertEqual(post("/v1/locks/record-run", resource="report", lease_id="1" * 32, **due)["cause"],
                          "NEVER_HELD")
+        self.assertIn("missed", post("/v1/locks/check-period", resource="report", period="60s", elapsed="120s"))
+        self.assertEqual(both("/v1/locks/runs")["runs"], [])
+        self.assertIs(post("/v1/locks/forget-run", resource="report", key="v1")["forgotten"], False)
         token = post("/v1/locks/acquire-shared", resource="gpus", limit=2)["granted"]["fencing_token"]
         self.assertEqual(both("/v1/locks/holders", resource="gpus")["holders"][0]["fencing_token"], token)
         self.assertEqual(post("/v1/locks/break-holder", resource="gpus", fencing_token=token, reason="test")["outcome"],

@@ -74,6 +74,18 @@ class Jobs(Case):
         self.assertEqual([job.finish() for job in running], [0, 0])
         self.assertEqual(self.describe()["state"], "FREE")
 
+    def test_an_exclusive_holder_shuts_out_the_former_holder_of_a_slot(self) -> None:
+        job = Job(self, "job", "--limit", "2").running()
+        check = ("fence", "check", self.path("gpu0"), "--fence")
+        self.assertEqual(harness.run(*check, job.slot_fence).code, 0)
+        self.assertEqual(job.finish(), 0)
+        slots = ("--", harness.BINARY, "fence", "slots", "2")
+        fences = self.holdfast.run("lock", "a", *slots).out.split()
+        self.assertEqual(fences, [f"{int(job.token) + 1}@a/{slot}" for slot in range(2)])
+        self.assertEqual([harness.run(*check, fence).code for fence in (fences[0], job.slot_fence)], [0, 76])
+        self.assertIn("exclusive", self.holdfast.run("lock", "a", "--limit", "2", *slots).err)
+        self.assertEqual(harness.run("fence", "slots", "2").code, 64)
+
     def test_readers_overlap_and_do_not_overtake_a_writer(self) -> None:
         first, second = (Job(self, name, "--shared").running() for name in ("first", "second"))
         self.assertLess(int(first.token), int(second.token))

@@ -121,6 +121,10 @@ class Operations(OpenApiCase):
         due = self.post("/v1/locks/check-run", **lock, period="86400s")["due"]
         self.assertTrue(self.post("/v1/locks/record-run", **lease, **due)["recorded"])
         self.assertEqual(due["key"], self.post("/v1/locks/check-run", **lock, **due)["done"]["key"])
+        self.assertEqual(due["key"], self.read("/v1/locks/describe", **lock)["last_success"]["key"])
+        self.assertEqual(due["key"], self.read("/v1/locks/runs")["runs"][0]["key"])
+        self.assertTrue(self.post("/v1/locks/forget-run", **lock, key=due["key"])["forgotten"])
+        self.assertIn("time_left", self.post("/v1/locks/check-period", **lock, calendar="DAY", time_zone="UTC")["due"])
         self.assertEqual("REVOKING_STARTED", self.post("/v1/locks/break", **lock, reason="stuck")["outcome"])
         self.assertEqual("REVOKING", self.post("/v1/locks/renew", **lease)["not_renewed"]["cause"])
         self.post("/v1/locks/release", **lease)

@@ -29,12 +29,13 @@ class Archive(harness.TestCase):
 
     def test_the_sbom_lists_what_the_image_adds(self):
         sbom = json.loads(only(RELEASE, "*.oci.cdx.json").read_text())
-        self.assertLessEqual({"busybox-static", "ca-certificates", "libc6"},
+        self.assertLessEqual({"busybox-static", "ca-certificates", "libc6", "tzdata"},
                              {one["name"] for one in sbom["components"]})
         self.assertTrue((IMAGE.root / "usr/share/doc/holdfast/licenses/busybox.txt").is_file())
 
     def test_it_has_no_privileged_files_and_only_public_roots(self):
         self.assertEqual(output_of("find", IMAGE.root, "-type", "f", "-perm", "/6022"), "")
+        self.assertTrue((IMAGE.root / "usr/share/zoneinfo/Europe/London").is_file())
         roots = (IMAGE.root / "etc/ssl/certs/ca-certificates.crt").read_text().count("BEGIN CERTIFICATE")
         self.assertEqual(roots, len(os.listdir("/usr/share/ca-certificates/mozilla")))
 

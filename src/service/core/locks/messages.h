@@ -391,8 +391,8 @@ struct ResourceView {
   std::vector<TransitionView> transitions;  // Only Describe fills it, newest first.
   Guarantee guarantee = Guarantee::kAdvisory;
   std::string value;
-  std::optional<SharingView> sharing = {};  // If it is set, `holder` is the oldest.
-  std::vector<HolderView> holders = {};     // Only Describe fills it, and only for a shared lock.
+  std::optional<SharingView> sharing = {};   // If it is set, `holder` is the oldest.
+  std::vector<HolderView> holders = {};      // Only Describe fills it, and only for a shared lock.
   std::optional<RunView> last_success = {};  // Only Describe fills it.
 
   std::uint32_t AddedFieldsLevel(std::uint32_t reader_level = kCalendarLevel) const;

@@ -160,7 +160,8 @@ struct RunMessages {
   static constexpr std::uint32_t kPart = 8;
   static constexpr std::uint32_t kFirstLevel = 6;
   using Commands = Tagged<Tag<2049, CheckRun>, Tag<2050, RecordRun>, Tag<2051, ForgetRun>>;
-  using Outcomes = Tagged<Tag<2049, RunDone>, Tag<2050, RunDue>, Tag<2051, RunRecorded>, Tag<2052, RunForgotten>>;
+  using Outcomes = Tagged<Tag<2049, RunDone>, Tag<2050, RunDue>, Tag<2051, RunRecorded>,
+                          Tag<2052, RunForgotten>>;
   using Queries = Tagged<Tag<2049, ListRuns>>;
   using Views = Tagged<Tag<2049, RunsView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }

@@ -56,6 +56,23 @@ class RunsTest : public testing::Test {
   RunRecorded Record(const Id128& lease, const std::string& key, Duration remember = Seconds(5)) {
     return std::get<RunRecorded>(Apply(RecordRun{"job", lease, key, remember}));
   }
+  std::optional<RunView> LastSuccess() const {
+    return std::get<ResourceView>(machine_->Answer(Describe{name_space_, "job"}, now_))
+        .last_success;
+  }
+  // Returns the locks and keys of all pages.
+  std::string ListAll(ListRuns query) const {
+    std::string listed;
+    do {
+      EXPECT_TRUE(Check(query).ok());
+      const auto page = std::get<RunsView>(machine_->Answer(query, now_));
+      for (const RunView& view : page.runs) {
+        listed += view.resource + ":" + view.run.key + " ";
+      }
+      query.from = page.next;
+    } while (!query.from.empty());
+    return listed;
+  }
   void ChangePolicy(NamespaceVerb verb, const PolicyPatch& patch = {}) {
     ASSERT_TRUE(Succeeded(Apply(ChangeNamespace{verb, name_space_, patch})));
   }
@@ -113,6 +130,80 @@ TEST_F(RunsTest, RememberCountsFromTheSuccessAndNotFromItsRetry) {
   EXPECT_TRUE(IsDone("a"));
   Pass(1);
   EXPECT_FALSE(IsDone("a"));
+}
+
+TEST_F(RunsTest, TheLastSuccessStaysVisibleAfterItHasExpired) {
+  PolicyPatch patch;
+  patch.runs_per_tenant = 1;
+  ChangePolicy(NamespaceVerb::kSet, patch);
+  const Id128 lease = Lock();
+  Record(lease, "b", Seconds(1));
+  Record(lease, "a", Seconds(2));
+  EXPECT_EQ(LastSuccess().value().remaining, Seconds(2));
+  Pass(3);
+  EXPECT_EQ(ListAll({"default"}), "job:a ");
+  EXPECT_EQ(LastSuccess().value().remaining, Duration{});
+  // It neither makes the job done, nor counts against the limit, nor passes for a retry.
+  EXPECT_TRUE(std::holds_alternative<RunDue>(Apply(CheckRun{"job", "a", Seconds(5)})));
+  Record(lease, "a", Seconds(1));
+  EXPECT_TRUE(IsDone("a"));
+  Pass(2);
+  Record(lease, "c");
+  EXPECT_EQ(ListAll({"default"}), "job:c ");
+}
+
+TEST_F(RunsTest, BelowLevelSevenAnExpiredRecordLeavesNothingBehind) {
+  machine_ = std::make_unique<Machine>(6);
+  Record(Lock(), "migration-7");
+  EXPECT_EQ(LastSuccess().value().run.key, "migration-7");
+  Pass(6);
+  EXPECT_EQ(Saved().find("migration-7"), std::string::npos);
+}
+
+TEST_F(RunsTest, TheOldestOfTooManyExpiredRecordsGivesWay) {
+  constexpr int kKept = 65'536;
+  Applied applied;
+  for (int job = 0; job <= kKept + 100; ++job) {
+    Acquire acquire;
+    acquire.resource = acquire.request_id = std::to_string(job);
+    acquire.lease_id = Hash128(acquire.request_id);
+    Batch batch{++index_, 1, now_ += Seconds(1), kRunTestNoon, {}};
+    if (job <= kKept) {
+      batch.commands = {
+          {"ann", "default", acquire},
+          {"ann", "default", RecordRun{acquire.resource, acquire.lease_id, "k", Seconds(1)}}};
+    }
+    machine_->Apply(batch, applied);
+  }
+  EXPECT_EQ(machine_->FindInconsistency(), "");
+  EXPECT_EQ(ListAll({"default", "0"}), "");
+  EXPECT_EQ(ListAll({"default", "65536"}), "65536:k ");
+  EXPECT_EQ(ListAll({"default", "1"}).substr(0, 4), "1:k ");
+}
+
+TEST_F(RunsTest, AForgottenRunIsDueAgain) {
+  const Id128 lease = Lock();
+  Record(lease, "a");
+  Record(lease, "b");
+  EXPECT_TRUE(Succeeded(Apply(ForgetRun{"job", "b"})));
+  EXPECT_FALSE(Succeeded(Apply(ForgetRun{"job", "b"})));
+  EXPECT_FALSE(IsDone("b"));
+  EXPECT_EQ(LastSuccess().value().run.key, "a");
+}
+
+TEST_F(RunsTest, AListIsInTheOrderOfLocksAndSuccesses) {
+  for (const char* name : {"b/2", "a", "b/1", "c"}) {
+    const Id128 lease = Lock(name);
+    Apply(RecordRun{name, lease, "y", Seconds(5)});
+    Apply(RecordRun{name, lease, "x", Seconds(5)});
+  }
+  for (const std::uint32_t page_size : {0U, 1U, 3U}) {
+    EXPECT_EQ(ListAll({"default", "b/", false, page_size}), "b/1:y b/1:x b/2:y b/2:x ");
+    EXPECT_EQ(ListAll({"default", "", true, page_size}), "a:x b/1:x b/2:x c:x ");
+  }
+  // A caller that may read only a prefix cannot leave it by means of a page token.
+  EXPECT_EQ(ListAll({"default", "b/2", true, 0, "0@a"}), "b/2:x ");
+  EXPECT_EQ(Check(ListRuns{"default", "", false, 0, "b"}).error().field, "page_token");
 }
 
 TEST_F(RunsTest, TheLimitRefusesAJobBeforeItRunsButNotOneThatWasDue) {
@@ -173,6 +264,11 @@ TEST(RunMessages, AnInvalidRequestNamesItsField) {
       {{"job", "", Seconds(1), Seconds(1)}, "remember"},
       {{"job", "", {}, Millis(1500)}, "period"},
       {{"job", "", {}, Seconds(-1)}, "period"},
+      {{"job", "", {}, {}, {}, CallPeriod{}}, "period"},
+      {{"job", "", {}, Seconds(1), {}, CallPeriod{{}, Calendar::kDay, "UTC"}}, "period"},
+      {{"job", "", {}, {}, {}, CallPeriod{{}, Calendar::kDay}}, "time_zone"},
+      {{"job", "", {}, Seconds(1), {}, CallPeriod{{}, Calendar::kNone, "UTC"}}, "time_zone"},
+      {{"job", "", {}, Seconds(1), {}, CallPeriod{3651 * Seconds(86'400)}}, "elapsed"},
       {{"job", "", {}, 367 * Seconds(86'400)}, "period"}};
   for (const auto& [command, field] : cases) {
     EXPECT_EQ(Check(command).error().field, field);

@@ -52,9 +52,10 @@ enum class EndpointOrder {
 };
 
 struct ClientOptions {
-  std::vector<std::string> endpoints;  // HOST:PORT; see endpoint_order
-  std::string namespace_name;          // of requests that name none; empty: "default"
-  std::string token;                   // sent as `authorization: Bearer <token>`; empty: none
+  // HOST:PORT; see endpoint_order. Without any, the profile in HOLDFAST_PROFILE is used.
+  std::vector<std::string> endpoints;
+  std::string namespace_name;  // of requests that name none; empty: "default"
+  std::string token;           // sent as `authorization: Bearer <token>`; empty: none
   bool tls = false;
   std::string tls_ca_file;    // PEM; empty: the system's roots
   std::string tls_cert_file;  // PEM, with tls_key_file: the client's own certificate
@@ -115,12 +116,22 @@ class HOLDFAST_API Client {
   // Blocks: runs `job` in the calling thread under the lock, unless it is done. A request to `stop`
   // ends the wait with kCancelled, or asks the job to stop.
   RunOnceResult RunOnce(const RunOnceGoal& goal, const Job& job, const std::stop_token& stop = {});
-  // These are the two requests that RunOnce is made of. Both may be repeated.
+  // These are the requests that RunOnce is made of. They may be repeated. CheckPeriod asks about
+  // the period in which a call that has lasted for `elapsed` began.
+  Result<CheckRunResult> CheckPeriod(const std::string& resource, const Once& once,
+                                     Duration elapsed, const std::string& namespace_name = {},
+                                     const std::stop_token& stop = {});
   Result<CheckRunResult> CheckRun(const std::string& resource, const Once& once,
                                   const std::string& namespace_name = {},
                                   const std::stop_token& stop = {});
   Result<RecordRunResult> RecordRun(const std::string& resource, const std::string& lease_id,
                                     const DueRun& run, const std::string& namespace_name = {});
+  // Lists records by lock, and the oldest first.
+  Result<SearchPage<RunRecord>> ListRuns(const RunSearch& search);
+  // Makes the job due again for this key, or returns false if it has no such record. It needs an
+  // administrator, and feature level 7.
+  Result<bool> ForgetRun(const std::string& resource, const std::string& key,
+                         const std::string& reason, const std::string& namespace_name = {});
 
   // --- locks that are kept elsewhere; from feature level 3 ---
   // The next token, for whoever holds such a lock. Look whether it is still held when this returns.

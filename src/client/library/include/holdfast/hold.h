@@ -12,8 +12,10 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "holdfast/export.h"
+#include "holdfast/result.h"
 #include "holdfast/states.h"
 
 namespace holdfast::client {
@@ -44,6 +46,9 @@ class HOLDFAST_API Hold {
   std::optional<std::uint32_t> slot() const;
   // Returns TOKEN@LOCK/SLOT, for a guard of what the slot stands for. It is empty without a slot.
   std::string slot_fence() const;
+  // Returns an exclusive hold's fences for the first `count` slots of its lock. To pause a
+  // semaphore that is guarded by slot, present each to its guard before the work begins.
+  Result<std::vector<std::string>> slot_fences(std::uint32_t count) const;
   LockUpdate Current() const;
 
   // For work that must not be cut off by a Release in another thread: nothing if EnsureHeld() says
@@ -76,11 +81,12 @@ class HOLDFAST_API Work {
   // Gate for each further step: false at or after the local deadline. A Release does not change it.
   bool EnsureHeld() const;
   std::uint64_t fencing_token() const;
-  // These four are as in Hold.
+  // These five are as in Hold.
   std::string fence() const;
   bool shared() const;
   std::optional<std::uint32_t> slot() const;
   std::string slot_fence() const;
+  Result<std::vector<std::string>> slot_fences(std::uint32_t count) const;
   const std::string& resource() const;
   // As Hold::stop_token.
   std::stop_token stop_token() const;

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "holdfast/run_once.h"
 #include "holdfast/time.h"
 #include "holdfast/types.h"
 
@@ -19,6 +20,7 @@ struct DetailedDescription {
   DescribeResult lock;
   std::optional<ProcessInfo> holder_process;
   std::string break_reason = {};  // Why the lease is being ended, while the holder is `revoking`.
+  std::optional<RunRecord> last_success = std::nullopt;  // Of a job that runs once.
 };
 
 // The caller's identity and rights.
