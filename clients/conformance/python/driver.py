@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import contextlib
 import ctypes
 import json
 import os
@@ -19,7 +20,8 @@ import holdfast.testing
 
 Json = dict[str, Any]
 
-OPTIONS = ("ttl", "stop_time", "max_hold", "queue_locally", "shared", "limit", "permits")
+OPTIONS = ("ttl", "stop_time", "max_hold", "queue_locally", "shared", "limit", "permits", "owner", "metadata")
+RUN_OPTIONS = ("per", "time_zone", "key", "remember", "wait")
 ALLOW_OPTIONS = ("key", "cost", "action", "hash_key", "wait", "timeout", "on_unavailable")
 
 _output = threading.Lock()
@@ -133,6 +135,12 @@ class Driver:
             self.cancellers.get(command["handle"], lambda: None)()
         elif op == "end_job":
             self.jobs[command["handle"]].set_result(command.get("fail", False))
+        elif op == "slot_fences":
+            try:
+                result = {"fences": self.handles[command["handle"]].slot_fences(command["count"])}
+            except holdfast.InvalidArgument as error:
+                emit_error(command, error)
+                return True
         elif op == "service":
             action = command["action"]
             fields = {"lose": ["name"], "advance": ["seconds"], "set_available": ["available"],
@@ -150,7 +158,7 @@ class Driver:
         emit({"id": command["id"], **result})
         return True
 
-    def make_job(self, handle: str) -> object:
+    def make_job(self, handle: str, return_on_stop: bool, cancel: holdfast.Cancellation | None = None) -> object:
         ending = self.jobs[handle] = concurrent.futures.Future()
 
         def report(lock: holdfast.BaseLock, key: str) -> None:
@@ -159,14 +167,19 @@ class Driver:
         def job(lock: holdfast.Lock, key: str) -> None:
             report(lock, key)
             while not concurrent.futures.wait([ending], 0.02).done:
-                lock.check()
+                if not lock.held or (cancel and cancel.cancelled):
+                    if return_on_stop:
+                        return
+                    lock.check()
+                    raise holdfast.Cancelled("the job was cancelled")
             if ending.result():
                 raise JobFailed
 
         async def async_job(lock: holdfast.AsyncLock, key: str) -> None:
             report(lock, key)
-            if await asyncio.shield(asyncio.wrap_future(ending)):
-                raise JobFailed
+            with contextlib.suppress(*[asyncio.CancelledError] if return_on_stop else []):
+                if await asyncio.shield(asyncio.wrap_future(ending)):
+                    raise JobFailed
 
         return async_job if self.is_async else job
 
@@ -179,8 +192,9 @@ class Driver:
         if op == "open_session":
             return client.session(**options)
         if op == "run_once":
-            options.update({name: command[name] for name in ("per", "key", "remember", "wait") if name in command})
-            return client.run_once(command["name"], self.make_job(handle), **options)
+            options.update({name: command[name] for name in RUN_OPTIONS if name in command})
+            job = self.make_job(handle, command.get("return_on_stop", False), **cancel)
+            return client.run_once(command["name"], job, **options)
         if op in ("lock", "lock_all", "campaign"):
             options["wait"] = command.get("wait", 0)
             options["session"] = self.handles[command["session"]] if "session" in command else None

@@ -70,7 +70,7 @@ def refusal(code: str) -> Reply:
 def events(*items: tuple[str, Json, int]) -> Reply:
     """Returns a stream that ends after these events. Each has a name, data, and an ID or 0."""
     return Reply("".join(f"event: {name}\ndata: {json.dumps(data)}\n" + (f"id: {id}\n\n" if id else "\n")
-                         for name, data, id in items).encode())
+                         for name, data, id in items).encode(), headers={"Content-Type": "text/event-stream"})
 
 
 class FakeServer:
@@ -183,7 +183,7 @@ class FakeServer:
                     "granted": {"lease_id": secret, "fencing_token": "42", "provisional": self.provisional, **times}}
         return {"opened": {"session_id": secret, "session_fp": "fp", **times}, "renewed": times, "remaining": ttl,
                 "alive": True, "revocations": str(self.revocations), "released": True, "closed": True,
-                "proclaimed": True, "outcome": "WAITER_REMOVED", "state": "FREE", "vacant": True,
+                "proclaimed": True, "outcome": "WAITER_REMOVED", "state": "FREE", "queue_length": 0, "vacant": True,
                 "due": {"key": "k", "remember": "60s"}, "recorded": True}
 
 

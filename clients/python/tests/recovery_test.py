@@ -117,8 +117,8 @@ class Returning(TestCase):
         failover = client._core.transport.failover
         self.server.script("locks/describe", problem(503, "UNAVAILABLE"))
         client.describe("a")
-        self.server.script("locks/renew", problem(503, "UNAVAILABLE"), Reply({"outcome": "RENEWED"}))
-        other.script("locks/renew", *[Reply({"outcome": "RENEWED"})] * 2)
+        self.server.script("locks/renew", problem(503, "UNAVAILABLE"), Reply({"renewed": {}}))
+        other.script("locks/renew", *[Reply({"renewed": {}})] * 2)
 
         def returns_with(time_left):
             self.skipped_time += 3600

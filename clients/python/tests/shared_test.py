@@ -50,7 +50,7 @@ class Requests(TestCase):
     def test_the_cleanup_of_another_request_delays_a_shared_one_only_after_a_refusal(self):
         client = self.client(attempt_timeout=10 * DEADLINE, timeout=10 * DEADLINE)
         withdrawn = self.server.hold_back("locks/cancel")
-        self.server.script(SHARED, Reply({"neither": "granted nor refused"}), Reply(), refusal("HELD"))
+        self.server.script(SHARED, problem(500, "INTERNAL", retry_after="3600s"), Reply(), refusal("HELD"))
         self.assertRaises(holdfast.UnknownOutcome, client.lock, "a", limit=2)
         with ThreadPoolExecutor() as threads:
             try:
@@ -165,6 +165,12 @@ class Fences(TestCase):
         holdfast.fence_transaction(connection, self.locks, check=True, slot=True)
         self.assertEqual(connection.log, ["2@a-b\n1@a/0"] * 2 + ["a-b", "a/0"])
         self.assertRaisesRegex(holdfast.InvalidArgument, "slot", holdfast.fence_headers, self.locks["a-b"], slot=True)
+
+    def test_an_exclusive_holder_has_the_fences_of_all_slots(self):
+        lock = self.service.client().lock("B/")
+        self.assertEqual(lock.slot_fences(2), ["3@%42/%2f0", "3@%42/%2f1"])
+        for call, count in (self.locks["a"], 1), (lock, 0), (lock, 1_000_001), (lock, True), (lock, 2.0):
+            self.assertRaises(holdfast.InvalidArgument, call.slot_fences, count)
 
     def test_a_read_is_between_two_checks_in_transactions_of_their_own(self):
         connection = Connection()

@@ -155,9 +155,9 @@ class Calls(TestCase):
         self.assertEqual(connection.response.head.status, 204)
 
     def test_a_connection_with_bytes_after_its_response_is_not_used_again(self):
-        self.server.script("locks/describe", Reply(b'{"state":"FREE"}HTTP', headers={"Content-Length": "16"}))
+        self.server.script("locks/describe", Reply(b'{"queue_length":0}HTTP', headers={"Content-Length": "18"}))
         client = self.client()
-        self.assertEqual([client.describe("a").state for _ in range(2)], ["FREE", "FREE"])
+        self.assertEqual([client.describe("a").queue_length for _ in range(2)], [0, 0])
         self.assertEqual([request.connection for request in self.server.received], [0, 1])
 
     def test_a_pause_before_an_attempt_does_not_use_up_its_time(self):

@@ -507,6 +507,44 @@ class PostgreSql(Case):
                          ["OK OK STALE STALE INVALID_ARGUMENT LOST"] * 6)
         self.assertEqual(self.query("TABLE stock"), "12")
 
+    def test_a_fenced_read_needs_an_idle_django_connection(self):
+        self.query("CREATE TABLE page AS SELECT 7 AS value; SELECT holdfast.guard('page', 'page/0')")
+        output = self.run_program("""
+            import sys, django.conf, holdfast, psycopg2
+            from django.db import connection, connections, transaction
+
+            options = psycopg2.extensions.parse_dsn(sys.argv[1])
+            database = {"ENGINE": "django.db.backends.postgresql", "NAME": options.pop("dbname"), "OPTIONS": options}
+            django.conf.settings.configure(DATABASES={"default": database, "manual": {**database, "AUTOCOMMIT": False}})
+
+            def read(own):
+                with own.cursor() as cursor:
+                    cursor.execute("TABLE page")
+                    return cursor.fetchone()[0]
+
+            def overtaken_read(own):
+                holdfast.fenced_read(connections["manual"], newer, read, slot=True)
+
+            def attempt(own, lock, read=read):
+                try:
+                    print(holdfast.fenced_read(own, lock, read))
+                except Exception as error:
+                    print("STALE" if holdfast.is_stale_fence(error) else getattr(error, "code", repr(error)))
+
+            # The second lock's slot has a newer fence for the name of the first.
+            with holdfast.Client() as client, client.lock("page/0") as lock, client.lock("page", limit=1) as newer:
+                attempt(connection, lock)
+                with transaction.atomic():
+                    attempt(connection, lock)
+                attempt(connections["manual"], lock)
+                read(connections["manual"])
+                attempt(connections["manual"], lock)
+                connections["manual"].rollback()
+                attempt(connection, lock, overtaken_read)
+                print(holdfast.fenced_read(connection, newer, read, slot=True))
+            """, self.database.url)
+        self.assertEqual(output.split(), ["7", "INVALID_ARGUMENT", "7", "INVALID_ARGUMENT", "STALE", "7"])
+
     def test_one_transaction_writes_under_two_locks(self):
         for table in ("ann", "bob"):
             self.query(f"CREATE TABLE {table} AS SELECT 0 AS value; SELECT holdfast.guard('{table}', '{table}')")

@@ -14,7 +14,8 @@ from ._cancellation import Cancellation
 from ._client import Client
 from ._decorator import current_lock
 from ._errors import (Cancelled, ClientClosed, HoldfastError, InvalidArgument, LockLost, NotFound, PermissionDenied,
-                      Refused, RunNotRecorded, SessionLost, Unauthenticated, Unavailable, UnknownOutcome, Unsupported)
+                      Refused, RunMissed, RunNotRecorded, SessionLost, Unauthenticated, Unavailable, UnknownOutcome,
+                      Unsupported)
 from ._fencing import (fence_headers, fence_transaction, fence_transaction_async, fenced_read, fenced_read_async,
                        is_stale_fence)
 from ._handles import BaseLock
@@ -35,8 +36,8 @@ __all__ = [
     "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncLockSet", "AsyncSession", "AsyncStream", "Attempt", "BaseLock",
     "Cancellation", "Cancelled", "Change", "Client", "ClientClosed", "Decision", "Description", "Gap", "Holder",
     "HoldfastError", "InvalidArgument", "Leader", "Leadership", "Lock", "LockLost", "LockRequest", "LockSet",
-    "NotFound", "Pending", "PermissionDenied", "PoolResult", "Price", "Refused", "Run", "RunNotRecorded", "Session",
-    "SessionLost", "Share", "Sharing", "StateChange", "Stream", "Unauthenticated", "Unavailable", "UnknownOutcome",
-    "Unsupported", "Waiter", "current_lock", "fence_headers", "fence_transaction", "fence_transaction_async",
-    "fenced_read", "fenced_read_async", "is_stale_fence", "now",
+    "NotFound", "Pending", "PermissionDenied", "PoolResult", "Price", "Refused", "Run", "RunMissed", "RunNotRecorded",
+    "Session", "SessionLost", "Share", "Sharing", "StateChange", "Stream", "Unauthenticated", "Unavailable",
+    "UnknownOutcome", "Unsupported", "Waiter", "current_lock", "fence_headers", "fence_transaction",
+    "fence_transaction_async", "fenced_read", "fenced_read_async", "is_stale_fence", "now",
 ]

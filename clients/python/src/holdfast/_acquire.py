@@ -13,18 +13,19 @@ from . import _wire
 from ._cancellation import Cancellation
 from ._cleanup import Cleanup, Requests, send_once
 from ._core import Core, Operation
-from ._errors import InvalidArgument, Refused, UnknownOutcome
+from ._errors import Cancelled, HoldfastError, InvalidArgument, Refused, UnknownOutcome
 from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal, release_all, release_all_later
 from ._hooks import logger
 from ._lease import Lease, Promise, check_stop_time, local_deadline, renewal_timeout
 from ._names import escape_name
-from ._responses import needing_level_6, read_refusal
+from ._responses import needing_level, read_refusal
 from ._results import Share
 from ._sharing import LockRequest, check_combined, read_share_options, strongest
 from ._steps import sleep
 from ._time import backoff, format_duration, now, parse_duration
 from ._transport import RETRYABLE, Request, Response
 from ._turns import Turn
+from ._wait import Alarm, Wait
 
 # A provisional grant lasts at most this long.
 CONFIRMATION_TIME = 5.0
@@ -38,6 +39,12 @@ _PERMANENT_REFUSALS = {"FENCING_REQUIRED", "SESSION_ENDED", *_SESSION_CONFLICTS}
 _DELIBERATE_CAUSES = {"CANCELLED", "BROKEN", "REVOKING"}
 # The pause before a waiter queues again. It limits the rate if every request loses its place at once.
 REQUEUE_PAUSE = 0.05
+# A wait that is used up is sent as this one, so that its refusal is still `WAIT_TIMEOUT`.
+SHORTEST_WAIT = 0.001
+
+
+class _Overdue(Cancelled):
+    """The caller's wait has ended, but that of a request may go on, because an outage has delayed its arrival."""
 
 
 class LockOptions(NamedTuple):
@@ -56,9 +63,10 @@ class LockOptions(NamedTuple):
     share: Share | None = None
 
 
-async def acquire(core: Core, name: str, options: LockOptions, caller: object, cancel: Cancellation | None) -> LockHold:
-    """`caller` is the thread or task that will hold the lock."""
-    return await _Acquisition(core, name, options, options.wait, caller).run(cancel)
+async def acquire(core: Core, name: str, options: LockOptions, caller: object, cancel: Cancellation | None,
+                  wait: Wait | None = None) -> LockHold:
+    """`caller` is the thread or task that will hold the lock. `wait` is that of a call that has begun earlier."""
+    return await _Acquisition(core, name, options, wait or Wait(core, options.wait), caller).run(cancel)
 
 
 async def acquire_all(core: Core, names: Iterable[str | LockRequest], options: LockOptions, caller: object,
@@ -66,15 +74,14 @@ async def acquire_all(core: Core, names: Iterable[str | LockRequest], options: L
     """Returns the lock of each name. Different spellings of a name share one lock."""
     keys, shares = _combine(names)
     ordered = sorted(keys, key=keys.__getitem__)
-    end = core.wait_clock() + options.wait
+    wait = Wait(core, options.wait)
     unlimited = options._replace(max_hold=math.inf)  # The maximum hold begins when the caller has all of the locks.
     holds: dict[bytes, LockHold] = {}
     try:
         for name in ordered:
             if keys[name] not in holds:
-                wait = max(end - core.wait_clock(), 0)
-                own = unlimited._replace(share=shares[keys[name]])
-                holds[keys[name]] = await _Acquisition(core, name, own, wait, caller).run(cancel)
+                own = unlimited._replace(share=shares[keys[name]], wait=wait.left)
+                holds[keys[name]] = await acquire(core, name, own, caller, cancel, wait)
         for hold in holds.values():
             if loss := hold.loss():  # It was lost while a later lock was being awaited.
                 raise loss
@@ -152,17 +159,17 @@ def check_name(name: str) -> str:
 class _Acquisition:
     """One call for one lock, which may take several requests. It has its place on a session until `run` fails."""
 
-    def __init__(self, core: Core, name: str, options: LockOptions, wait: float, caller: object) -> None:
+    def __init__(self, core: Core, name: str, options: LockOptions, wait: Wait, caller: object) -> None:
         self._core = core
         self._name = check_name(name)
         self._options = options
         self._wait = wait
         self._caller = caller
         shared = options.share is not None
-        if wait and core.is_held_by(name, caller):
+        if options.wait and core.is_held_by(name, caller):
             logger.warning("waiting for the lock %r, which this thread or task holds itself; locks are not reentrant%s",
                            name, ": a second request queues behind a waiting writer" if shared else "")
-        self._turn = options.session.queue(name, waits=wait > 0, shared=shared) if options.session else None
+        self._turn = options.session.queue(name, waits=options.wait > 0, shared=shared) if options.session else None
         #: A shared request may fit beside what this client is cleaning up, so it waits for that only after a refusal.
         self._awaits_cleanup = not shared
 
@@ -191,23 +198,30 @@ class _Acquisition:
         return self._awaits_cleanup and self._core.is_cleaning_up(self._name)
 
     async def _acquire(self, cancel: Cancellation) -> LockHold:
-        core = self._core
+        core, wait = self._core, self._options.wait
         if self._is_behind_cleanup:
             await core.wait_for_cleanup(self._name, core.wait_clock() + core.config.attempt_timeout, cancel)
-        if self._wait == math.inf:
+            wait = wait and max(self._wait.left, SHORTEST_WAIT)
+        if wait == math.inf:
             return await self._acquire_eventually(cancel)
-        return await self._acquire_within(self._wait, cancel)
+        return await self._acquire_within(wait, cancel)
 
     async def _acquire_within(self, wait: float, cancel: Cancellation) -> LockHold:
         """Queues again under a new request ID for as long as the waiter loses its place and has time left (C19)."""
-        clock = self._core.wait_clock
+        core, clock = self._core, self._core.wait_clock
         end = clock() + wait
         while True:
             if wait and await self._wait_for_session(end, cancel):
-                wait = max(end - clock(), 0.001)
-            request = _Acquire(self._core, self._name, self._options, wait, self._turn)
+                wait = max(end - clock(), SHORTEST_WAIT)
+            request = _Acquire(core, self._name, self._options, wait, self._turn)
             try:
-                return await request.run(self._caller, cancel)
+                return await request.run(self._caller, self._wait, cancel)
+            except _Overdue:
+                # A last request finds out whether the lock is held or the service is still away.
+                await core.wait_for_cleanup(self._name, end + core.config.timeout, cancel)
+                cancel._check()
+                if core.is_cleaning_up(self._name):
+                    raise UnknownOutcome(f"an attempt got no response; last error: {self._wait.outage}") from None
             except (Refused, *RETRYABLE) as error:
                 # A call without a wait can overtake the one whose turn it is.
                 overtaken = wait and self._turn is not None and error.code in _SESSION_CONFLICTS
@@ -217,7 +231,7 @@ class _Acquisition:
                     raise self._timeout() from error
                 logger.info("queueing again for %r: %s", self._name, error)
             await sleep(REQUEUE_PAUSE, cancel)
-            wait = max(end - clock(), 0.001)
+            wait = max(end - clock(), SHORTEST_WAIT)
 
     async def _wait_for_session(self, end: float, cancel: Cancellation) -> bool:
         """Waits while the session has an earlier request or lease for the lock, and returns whether it has had to."""
@@ -313,11 +327,11 @@ class _Acquire:
         self._grant: _wire.Grant | None = None
         self._hold: LockHold | None = None
 
-    async def run(self, caller: object, cancel: Cancellation) -> LockHold:
+    async def run(self, caller: object, wait: Wait, cancel: Cancellation) -> LockHold:
         context = self._fields["client"] = self._core.watermark.begin()
         try:
-            with needing_level_6("a shared lock") if self._options.share else contextlib.nullcontext():
-                response = await self._send(cancel)
+            with needing_level(6, "a shared lock") if self._options.share else contextlib.nullcontext():
+                response = await (self._send_waiting(wait, cancel) if self._request.wait else self._send(cancel))
             self._hold = await self._make_hold(response, cancel)
             self._hold.assign_to(caller)
             cancel._check()
@@ -336,6 +350,17 @@ class _Acquire:
         return error.cause not in _DELIBERATE_CAUSES and (
             error.code in ("CANCELLED", "ENDED") or (error.code == "SESSION_ENDED" and not self._session))
 
+    async def _send_waiting(self, wait: Wait, cancel: Cancellation) -> Response:
+        """All attempts name the same wait (C5), so after an outage it is up to the client to end it in time."""
+        with self._core.follow(cancel) as stop, Alarm(self._core, stop, _Overdue) as alarm:
+            def on_outage(error: HoldfastError) -> float:
+                if left := wait.record_outage(error):
+                    alarm.set(wait.end)
+                return left
+
+            self._request.on_outage = on_outage
+            return await self._send(stop)
+
     async def _send(self, cancel: Cancellation) -> Response:
         deadline = now() + self._request.wait + self._core.config.timeout
         while True:
@@ -344,8 +369,6 @@ class _Acquire:
             if "granted" in body:
                 self._grant = body["granted"]
                 return response
-            if "refused" not in body:
-                raise UnknownOutcome("the response is neither a grant nor a refusal")
             # A delayed earlier attempt can take this one's place in the queue. The next attempt takes it back.
             if body["refused"].get("code") != "SUPERSEDED":
                 self._request.may_have_arrived = False

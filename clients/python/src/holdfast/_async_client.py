@@ -21,12 +21,12 @@ from ._handles import OnLost
 from ._hooks import logger
 from ._quota import Action, LimitCall, Price
 from ._results import Change, Decision, Description, Gap, Leader, Run
-from ._run_once import RunOnce
+from ._run_once import Calendar, RunOnce
 from ._sharing import LockRequest, read_share_options
 from ._steps import Steps, resume_in_loop, run_blocking, run_in_loop, sleep
 from ._stream import Stream
 from ._time import Seconds, pause_between_terms
-from ._work import check_function, check_result
+from ._work import check_function, check_result, is_success
 
 T = TypeVar("T")
 
@@ -63,31 +63,46 @@ class AsyncClient(BaseClient):
 
         return Pending(run())
 
-    async def run_once(self, name: str, job: Callable[[AsyncLock, str], Awaitable[T]], *, per: Seconds | None = None,
+    async def run_once(self, name: str, job: Callable[[AsyncLock, str], Awaitable[T]], *,
+                       per: Seconds | Calendar | None = None, time_zone: str | None = None,
                        key: str | None = None, remember: Seconds | None = None, wait: Seconds = math.inf,
                        ttl: Seconds | None = None, stop_time: Seconds = 0, max_hold: Seconds | None = None,
                        session: AsyncSession | None = None, owner: str | None = None,
                        metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None) -> Run[T]:
         """Awaits `job(lock, key)` under a lock, unless it has already succeeded in this period or for this key.
 
-        A loss cancels the job. Once the job has succeeded, cancelling the task does not stop the record, but closing
-        the client does.
+        The job runs in a task of its own. A loss or a cancellation of the call cancels it, and it is then not recorded
+        even if it returns. Once the job has succeeded, only closing the client stops the record.
         """
         check_function(job, "job")
         core = self._core
         options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
-        once = RunOnce(core, name, per, key, remember)
-        begun = await run_call(core, once.begin(options, asyncio.current_task(), None), options.wait)
+        once = RunOnce(core, name, options, per, time_zone, key, remember)
+        begun = await run_call(core, once.begin(asyncio.current_task(), None), options.wait)
         if isinstance(begun, Run):
             return begun
         async with contextlib.AsyncExitStack() as block:
             lock = await block.enter_async_context(AsyncLock(begun)._listen(on_lost))
-            work: Any = job(lock, once.key)
-            result = check_result(await work if inspect.isawaitable(work) else work, "job")
-            lock.check()
+            # In the caller's task, a cancellation of the call would look like a timeout within the job.
+            task = asyncio.create_task(_call_job(job, lock, once.key))
+            begun.assign_to(task)
+            cancellation, told_to_stop = None, False
+            while not task.done():
+                try:
+                    await asyncio.wait([task])
+                except asyncio.CancelledError as error:
+                    cancellation = error
+                    told_to_stop |= task.cancel()
+            result, ending = task.result()
+            if ending is not None and (core.inherited or not is_success(ending)):
+                raise ending
+            once.check_success(lock, result, told_to_stop)
             block.pop_all()  # From here on, a loss neither fails nor cancels the task, and `finish` releases the lock.
             lock._task = None
-        return await _finish_run(core, name, once.finish(lock, options.owner, result))
+        run = await _finish_run(core, name, once.finish(lock, result), cancellation)
+        if ending is not None:
+            raise ending
+        return run
 
     def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,
                 queue_locally: bool = False, on_lost: OnLost | None = None) -> Pending[AsyncSession]:
@@ -194,7 +209,16 @@ class AsyncClient(BaseClient):
         return AsyncStream(await run_call(self._core, call()))
 
 
-async def _finish_run(core: Core, name: str, steps: Steps[T]) -> T:
+async def _call_job(job: Callable[[AsyncLock, str], Any], lock: AsyncLock, key: str) -> tuple[Any, SystemExit | None]:
+    """Returns the job's result or its exit, which would stop the event loop if it left the task."""
+    try:
+        work = job(lock, key)
+        return check_result(await work if inspect.isawaitable(work) else work, "job"), None
+    except SystemExit as ending:
+        return None, ending
+
+
+async def _finish_run(core: Core, name: str, steps: Steps[T], cancellation: asyncio.CancelledError | None) -> T:
     """Records the success of a job. If the task is cancelled, a thread continues where the event loop has stopped."""
 
     def go_on() -> None:
@@ -206,6 +230,8 @@ async def _finish_run(core: Core, name: str, steps: Steps[T]) -> T:
             core.end_task(name)
 
     try:
+        if cancellation is not None:  # It has arrived just after the job's end.
+            raise cancellation
         return await resume_in_loop(steps)
     except asyncio.CancelledError:
         core.begin_task(name)

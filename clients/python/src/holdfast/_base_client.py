@@ -23,6 +23,7 @@ from ._hold import SessionHold
 from ._hooks import Attempt, StateChange
 from ._lease import check_stop_time
 from ._locks import Lock, Session
+from ._names import check_string
 from ._responses import read_description, read_leader
 from ._results import Change, Description, Gap, Leader, Share
 from ._sharing import read_share_options
@@ -128,6 +129,10 @@ class BaseClient:
             max_hold=math.inf if max_hold is None else to_seconds(max_hold, "max_hold", allow_zero=False),
             owner=self._core.owner if owner is None else owner, metadata=dict(metadata or {}),
             session=None if session is None else self._own_session(session), value=value, share=share)
+        check_string(options.owner, "owner")
+        check_string(value, "value")
+        for text in options.metadata.values():
+            check_string(text, "metadata")
         if options.session and options.ttl is not None:
             raise InvalidArgument("a lock on a session has no TTL of its own", field="ttl", limit="none with a session")
         if options.session and max_hold is not None:
@@ -159,6 +164,7 @@ class BaseClient:
 
     async def _query(self, operation: str, name: str, cancel: Cancellation | None) -> Any:
         core = self._core
+        check_string(name, "resource")
         return await core.call(Request(operation, {"namespace": core.config.namespace, "resource": name}), cancel)
 
     async def _watch(self, prefix: str, exact: bool, after_index: int,

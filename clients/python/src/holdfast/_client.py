@@ -18,12 +18,12 @@ from ._handles import OnLost
 from ._locks import Leadership, Lock, LockSet, Session
 from ._quota import Action, LimitCall, Price
 from ._results import Change, Decision, Description, Gap, Leader, Run
-from ._run_once import RunOnce
+from ._run_once import Calendar, RunOnce
 from ._sharing import LockRequest, read_share_options
 from ._steps import run_blocking
 from ._stream import Stream
 from ._time import Seconds, pause_between_terms
-from ._work import check_function, check_result
+from ._work import check_function, check_result, is_success
 
 T = TypeVar("T")
 
@@ -77,39 +77,53 @@ class Client(BaseClient):
         holds = run_blocking(acquire_all(self._core, names, options, threading.current_thread(), cancel))
         return LockSet(holds)._listen(on_lost)
 
-    def run_once(self, name: str, job: Callable[[Lock, str], T], *, per: Seconds | None = None, key: str | None = None,
-                 remember: Seconds | None = None, wait: Seconds = math.inf, ttl: Seconds | None = None,
+    def run_once(self, name: str, job: Callable[[Lock, str], T], *, per: Seconds | Calendar | None = None,
+                 time_zone: str | None = None, key: str | None = None, remember: Seconds | None = None,
+                 wait: Seconds = math.inf, ttl: Seconds | None = None,
                  stop_time: Seconds = 0, max_hold: Seconds | None = None, session: Session | None = None,
                  owner: str | None = None, metadata: Mapping[str, str] | None = None, on_lost: OnLost | None = None,
                  cancel: Cancellation | None = None) -> Run[T]:
         """Calls `job(lock, key)` under a lock, unless it has already succeeded in this period or for this key.
 
-        The job succeeds if it returns while the lock is held. The options that are not listed are those of `lock`.
+        The job succeeds if it returns or calls `sys.exit(0)` while the lock is held and the call is not cancelled. The
+        exit then goes on. The options that are not listed are those of `lock`.
 
         Args:
-            per: The length of a period in whole seconds. The service's clock decides which period it is.
+            per: The length of a period in whole seconds, or `day`, `week` or `month`. The call belongs to the period
+                in which it began, by the service's clock.
+            time_zone: For a day, a week or a month, a name such as `Europe/London`.
             key: Instead of `per`, a name for the run, such as a date or the name of a migration.
             remember: For how long the success for `key` counts.
-            wait: How long to wait for another machine's run. If that run fails, this call takes over.
+            wait: How long to wait for the service, and for another machine's run, which this call may take over.
 
         Raises:
             Refused: The job was not done when the wait ended, or the service has no room for its record.
-            RunNotRecorded: The job has succeeded, but may run again.
+            RunMissed: It is too late to start the job for this period. This is a kind of `Refused`.
+            RunNotRecorded: The job has returned, but may run again.
         """
         check_function(job, "job")
         if inspect.iscoroutinefunction(job):
             raise InvalidArgument("an async job needs AsyncClient.run_once", field="job", limit="a plain function")
         options = self._lock_options(ttl, wait, stop_time, max_hold, owner, metadata, session)
-        once = RunOnce(self._core, name, per, key, remember)
-        hold = run_blocking(once.begin(options, threading.current_thread(), cancel))
+        once = RunOnce(self._core, name, options, per, time_zone, key, remember)
+        hold = run_blocking(once.begin(threading.current_thread(), cancel))
         if isinstance(hold, Run):
             return hold
+        result = ending = None
         with contextlib.ExitStack() as block:
             lock = block.enter_context(Lock(hold)._listen(on_lost))
-            result = check_result(job(lock, once.key), "job")
-            lock.check()
+            try:
+                result = check_result(job(lock, once.key), "job")
+            except SystemExit as error:
+                if hold.core.inherited or not is_success(error):
+                    raise
+                ending = error
+            once.check_success(lock, result, cancel is not None and cancel.cancelled)
             block.pop_all()  # From here on, a loss does not fail the job, and `finish` releases the lock.
-        return run_blocking(once.finish(lock, options.owner, result))
+        run = run_blocking(once.finish(lock, result))
+        if ending is not None:
+            raise ending
+        return run
 
     def session(self, *, ttl: Seconds | None = None, stop_time: Seconds = 0, owner: str | None = None,
                 queue_locally: bool = False, on_lost: OnLost | None = None,

@@ -14,6 +14,7 @@ from ._transport import Response, expect_success
 OnUnavailable = Literal["allow", "deny"]
 
 _HEADERS = {"RateLimit": "ratelimit", "RateLimit-Policy": "ratelimit-policy", "Retry-After": "retry-after"}
+_REFUSALS = ("EMPTY", "ABOVE_BURST", "KEY_LIMIT", "OVERLOADED")
 _STATE = re.compile(r";r=(\d+)(?:;t=(\d+))?")
 _POLICY = re.compile(r'"rate";q=(\d+);w=(\d+)(?:, "burst";q=(\d+))?')
 
@@ -26,9 +27,10 @@ def decide_without_service(allowed: bool, reason: str) -> Decision:
 
 def read_decision(response: Response) -> Decision:
     body = response.body
-    # The status 503 is an agent's refusal if it has the type of the RateLimit draft, and otherwise an error.
-    refused = "reason" in body and (response.status == 429 or (
-        response.status == 503 and str(body.get("type")).endswith("#temporary-reduced-capacity")))
+    # A refusal has a type of the RateLimit draft. Without one, 503 is an error, and 429 may be a proxy's own limit.
+    has_type = str(body.get("type")).endswith(("#quota-exceeded", "#temporary-reduced-capacity"))
+    refused = response.status in (429, 503) and "reason" in body and (
+        has_type or (response.status == 429 and body["reason"] in _REFUSALS))
     if not refused:
         expect_success(response)
     counted = response.status != 503 and body.get("counted") is not False

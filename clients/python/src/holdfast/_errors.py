@@ -39,6 +39,14 @@ class Refused(HoldfastError):
     cause = ""
 
 
+class RunMissed(Refused):
+    """The job of `run_once` could not start in time for its period. `__cause__` is the last outage, if any."""
+
+    code = "RUN_MISSED"
+    #: The key of that period. It is empty if the service has never responded.
+    key = ""
+
+
 class LockLost(HoldfastError):
     """A lock or leadership is no longer held, so the work that it protects must stop."""
 
@@ -57,7 +65,7 @@ class SessionLost(LockLost):
 
 
 class RunNotRecorded(HoldfastError):
-    """The job of `run_once` has succeeded, but may run again because that is not recorded. `__cause__` says why."""
+    """The job of `run_once` has returned, but may run again because that is not recorded. `__cause__` says why."""
 
     code = "NOT_RECORDED"
     #: The key for which the job has run, and what it has returned.

@@ -71,7 +71,7 @@ def fenced_read(connection: C, lock: Locks, read: Callable[[C], T], *, slot: boo
     the driver's error is raised, which `is_stale_fence` recognizes.
 
     Args:
-        connection: A connection of psycopg2 or psycopg 3, or a connection or session of SQLAlchemy.
+        connection: A connection of psycopg2, psycopg 3 or Django, or a connection or session of SQLAlchemy.
         lock: The lock that guards the data, the result of `lock_all`, or a list of locks.
         read: It must return plain data, and not a cursor or an object that loads its fields after the second check.
         slot: Whether to use `slot_fence` instead of `fence`, for each lock that has a slot.
@@ -176,7 +176,16 @@ def _begin(connection: Any) -> Any:
     elif hasattr(connection, "is_in_transaction"):  # asyncpg
         if not connection.is_in_transaction():
             return connection.transaction()
-    elif hasattr(connection, "info") and not connection.info.transaction_status:
+    elif hasattr(connection, "in_atomic_block"):  # Django
+        if not connection.in_atomic_block:
+            if not connection.get_autocommit():  # In this mode, `atomic` would commit nothing.
+                return _begin(connection.connection)
+            if not connection.connection.info.transaction_status:
+                return importlib.import_module("django.db.transaction").atomic(using=connection.alias)
+    elif not hasattr(connection, "info"):
+        raise InvalidArgument(f"a fenced read cannot begin a transaction on a {type(connection).__name__}",
+                              field="connection", limit="a connection of a supported driver")
+    elif not connection.info.transaction_status:
         # A connection of psycopg2 is such a context manager itself.
         return connection.transaction() if hasattr(connection, "transaction") else connection
     raise InvalidArgument("a fenced read commits transactions of its own, so it needs a connection that is not in one",

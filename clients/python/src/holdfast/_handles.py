@@ -6,9 +6,11 @@ import sys
 from collections.abc import Iterable
 from typing import Callable
 
-from ._errors import LockLost
+from ._errors import InvalidArgument, LockLost
 from ._hold import Hold, LockHold
 from ._hooks import logger
+from ._names import format_fence
+from ._sharing import MAX_LIMIT, check_count
 from ._time import now
 
 OnLost = Callable[[LockLost], object]
@@ -127,6 +129,17 @@ class BaseLock(SingleHandle):
     def slot_fence(self) -> str | None:
         """The fence for the thing that `slot` stands for, such as `42@gpus/3`, or None without a slot."""
         return self._hold.slot_fence
+
+    def slot_fences(self, count: int) -> list[str]:
+        """Returns the fences `TOKEN@NAME/0` to `TOKEN@NAME/(count - 1)` of an exclusive lock.
+
+        To pause a semaphore whose resources are guarded by slot, present each one to its guard before you work.
+        """
+        check_count(count, "count", MAX_LIMIT)
+        if self.shared:
+            raise InvalidArgument("only an exclusive holder has the fences of all slots", field="shared",
+                                  limit="an exclusive lock")
+        return [format_fence(self.token, f"{self.name}/{slot}") for slot in range(count)]
 
     def _end_term(self, loss: LockLost) -> None:
         """Lets the loop of a leader go on, unless its work has lost some other lock or has forked."""

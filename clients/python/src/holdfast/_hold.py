@@ -17,7 +17,7 @@ from ._errors import HoldfastError, LockLost, Refused, SessionLost
 from ._gevent import hand_over
 from ._hooks import Kind, State, StateChange, call_hook, logger
 from ._lease import Lease, Promise, renewal_timeout
-from ._names import escape_name
+from ._names import check_string, escape_name
 from ._responses import read_cause
 from ._steps import run_blocking
 from ._threads import Timer
@@ -338,6 +338,7 @@ class LockHold(Hold):
     async def proclaim(self, value: str, cancel: Cancellation | None) -> None:
         if error := self.loss() or (self.error("RELEASED") if self.lease.released else None):
             raise error
+        check_string(value, "value")
         request = Request("elections/proclaim", {**self.identity, "value": value})
         body: _wire.ProclaimResponse = await self.core.call(request, cancel)
         if not body.get("proclaimed"):

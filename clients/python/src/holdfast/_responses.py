@@ -11,21 +11,23 @@ from ._errors import NotFound, Refused, Unsupported
 from ._results import Change, Description, Holder, Leader, Run, Share, Sharing, Waiter
 from ._time import parse_duration, parse_timestamp
 
+_LAST_RELEASE_BELOW = {6: "0.2.0", 7: "0.3.0"}
+
 
 def read_cause(cause: str | None) -> str:
     return "" if cause in (None, "CAUSE_UNSPECIFIED") else str(cause)
 
 
 @contextlib.contextmanager
-def needing_level_6(feature: str) -> Iterator[None]:
+def needing_level(level: int, feature: str) -> Iterator[None]:
     """Explains the errors of an older server or agent, and of a cluster at a lower feature level."""
     try:
         yield
     except (NotFound, Unsupported) as error:
         if isinstance(error, NotFound) and error.field != "path":
             raise
-        raise Unsupported(f"{feature} needs feature level 6, and servers and agents newer than 0.2.0: {error}",
-                          field=error.field, limit=error.limit) from error
+        raise Unsupported(f"{feature} needs feature level {level}, and servers and agents newer than "
+                          f"{_LAST_RELEASE_BELOW[level]}: {error}", field=error.field, limit=error.limit) from error
 
 
 def read_share(share: _wire.Share | None) -> Share | None:

@@ -184,7 +184,7 @@ class Run(Generic[T]):
 
     #: Whether this call has run the job. Otherwise it was done already.
     ran: bool
-    #: The caller's key, or the start and length of the period, such as `2027-01-31T12:00:00Z/PT3600S`.
+    #: The caller's key, or that of the period, such as `2027-01-31` or `2027-01-31T12:00:00Z/PT3600S`.
     key: str
     #: What the job has returned, or None unless `ran`.
     result: T | None

@@ -28,8 +28,8 @@ def read_share_options(shared: bool, limit: int | None, permits: int | None) -> 
         if permits is not None:
             raise InvalidArgument("permits needs a limit", field="permits", limit="none without a limit")
         return Share(None, 1) if shared else None
-    _check_count(limit, "limit", MAX_LIMIT)
-    return Share(limit, 1 if permits is None else _check_count(permits, "permits", limit))
+    check_count(limit, "limit", MAX_LIMIT)
+    return Share(limit, 1 if permits is None else check_count(permits, "permits", limit))
 
 
 def strongest(first: Share | None, second: Share | None) -> Share | None:
@@ -46,7 +46,7 @@ def check_combined(name: str, share: Share | None) -> None:
                               f"{share.limit}", field="permits", limit=f"1 to {share.limit}")
 
 
-def _check_count(count: object, field: str, most: int) -> int:
+def check_count(count: object, field: str, most: int) -> int:
     if isinstance(count, bool) or not isinstance(count, int) or not 1 <= count <= most:
         raise InvalidArgument(f"{field} must be a whole number from 1 to {most}, but is {count!r}", field=field,
                               limit=f"1 to {most}")

@@ -10,7 +10,7 @@ from collections.abc import Generator, Mapping
 from dataclasses import dataclass
 from typing import Any, Callable, TypeVar
 
-from . import _errors, _retry_here
+from . import _retry_here
 from ._cancellation import Cancellation
 from ._config import Config
 from ._connection import NETWORK_ERRORS, Connection, SlowSetup
@@ -19,12 +19,13 @@ from ._endpoints import Endpoint, Failover
 from ._errors import HoldfastError, InvalidArgument, Unauthenticated, Unavailable, UnknownOutcome
 from ._hooks import Attempt, call_hook, logger
 from ._names import escape_name
+from ._recognition import CREDENTIAL_ERRORS, is_result_of, read_error
 from ._retry_here import RetryHere, read_advice
 from ._runtime import Runtime
 from ._sse import Event, EventParser
 from ._steps import Pace, Sleep, Step, call_off_loop, sleep
 from ._threads import Workers
-from ._time import MAX_SLEEP, backoff, jitter, now, parse_duration
+from ._time import MAX_SLEEP, backoff, jitter, now
 
 T = TypeVar("T")
 
@@ -47,21 +48,13 @@ _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=
 _MAY_QUEUE = {"locks/acquire", "locks/acquire-shared", "elections/campaign"}
 _EXTEND_LEASE = {"locks/renew", "sessions/keep-alive"}
 _OBTAIN_OR_EXTEND_LEASE = {"sessions/open", *_MAY_QUEUE, *_EXTEND_LEASE}
-_READ_ONLY = {"locks/describe", "locks/check-run", "locks/watch", "elections/leader", "elections/observe"}
-_ERRORS: dict[str, type[HoldfastError]] = {
-    "INVALID_ARGUMENT": InvalidArgument,
-    "UNAUTHENTICATED": Unauthenticated,
-    "PERMISSION_DENIED": _errors.PermissionDenied,
-    "NOT_FOUND": _errors.NotFound,
-    "UNSUPPORTED": _errors.Unsupported,
-    "UNAVAILABLE": Unavailable,
-    "OVERLOADED": Unavailable,
-}
+_READ_ONLY = {"locks/describe", "locks/check-period", "locks/check-run", "locks/watch", "elections/leader",
+              "elections/observe"}
 
 
 @dataclass
 class Request:
-    """A request, which is the same for all of its attempts."""
+    """A request, which is the same for all of its attempts unless it has a `stamp`."""
 
     #: The path without `/v1/`.
     operation: str
@@ -74,6 +67,13 @@ class Request:
     parked: Connection | None = None
     #: Unless the caller provides this, the first failure creates it, with the deadline that `send` was given.
     retry_here: RetryHere | None = None
+    #: This is told of each attempt that meets an outage, and returns how much is left of the caller's wait.
+    on_outage: Callable[[HoldfastError], float] | None = None
+    #: This returns further fields at the moment when an attempt is sent.
+    stamp: Callable[[], Mapping[str, object]] | None = None
+
+    def encode(self) -> bytes:
+        return encode_body({**self.body, **self.stamp()} if self.stamp else self.body)
 
     @property
     def stays(self) -> bool:
@@ -109,7 +109,7 @@ class Response:
     status: int
     #: The names are in lower case.
     headers: Mapping[str, str]
-    #: The JSON object, which is empty if the body is anything else.
+    #: The JSON object, which is empty if the body is anything else, or a success that is not from Holdfast.
     body: Any
     #: When this attempt was sent.
     sent: float
@@ -122,24 +122,6 @@ def parse_object(text: str | bytearray) -> Any:
     except (ValueError, RecursionError):
         return {}
     return value if isinstance(value, dict) and end == len(text) else {}
-
-
-def read_error(status: int, problem: Mapping[str, Any], retry_after: str = "") -> HoldfastError:
-    """Returns the exception for an error response."""
-    code = str(problem.get("reason", "")).replace("FAILED_PRECONDITION", "UNSUPPORTED")
-    message = str(problem.get("detail") or f"the response has the status {status}, and is not from Holdfast")
-    if code not in _ERRORS:
-        # A proxy that responds with 5xx may have forwarded the request. One that redirects or rejects it has not.
-        fallback = "UNAVAILABLE" if 300 <= status < 500 else "UNKNOWN_OUTCOME"
-        code = {401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED"}.get(status, fallback)
-    if code == "INVALID_ARGUMENT" and problem.get("limit"):
-        message += f" (allowed: {problem['limit']})"
-    try:
-        pause = min(parse_duration(str(problem.get("retry_after") or retry_after)), 3600.0)
-    except ValueError:
-        pause = 0.0
-    return _ERRORS.get(code, UnknownOutcome)(message, code=code, field=str(problem.get("field", "")),
-                                             limit=str(problem.get("limit", "")), retry_after=pause or None)
 
 
 def expect_success(response: Response) -> Response:
@@ -200,6 +182,8 @@ class Transport:
                     else:
                         failures += 1
                         pause = max(self.pause_after(failures), error.retry_after or 0)
+                    if isinstance(error, RETRYABLE) and request.on_outage:
+                        pause = min(pause, request.on_outage(error) or pause)  # No pause outlasts the wait.
                     if isinstance(error, RETRYABLE) and now() + pause < deadline:
                         await sleep(pause, cancel)
                         continue
@@ -242,7 +226,7 @@ class Transport:
                    deadline: float = math.inf, timeout: float | None = None) -> T:
         """Transmits a request exactly once, and returns what `read` makes of the response."""
         token = await self._get_token(cancel) if self.config.tokens else ""
-        body, had_arrived = encode_body(request.body), request.may_have_arrived
+        body, had_arrived = request.encode(), request.may_have_arrived
         started, result = now(), "CANCELLED"
         response = None
         try:
@@ -273,21 +257,21 @@ class Transport:
     async def _exchange(self, request: Request, content: bytes, token: str, endpoint: Endpoint, cancel: Cancellation,
                         deadline: float, timeout: float | None) -> Response:
         pinned = bool(endpoint.path) and request.operation in _OBTAIN_OR_EXTEND_LEASE
-        message = _format_request(endpoint, f"/v1/{request.operation}", token, content, pinned)
         written, reuse = False, request.parked is None or request.stays
         try:
             with _Loan(self, endpoint, cancel, request.priority, pinned, reuse=reuse) as loan:
                 connection = await loan.connect(deadline, timeout)
+                if request.stamp:  # Connecting may have taken seconds.
+                    content = request.encode()
+                message = _format_request(endpoint, f"/v1/{request.operation}", token, content, pinned)
                 written = request.may_have_arrived = request.operation not in _READ_ONLY
                 sent = now()
                 await connection.send(message, cancel)
-                if request.wait:
-                    connection.deadline = min(deadline, connection.deadline + request.wait)
-                    await self._poll(request, connection, cancel, deadline)
-                while connection.awaits_response:
-                    await connection.receive(cancel)
+                await self._receive_response(request, connection, cancel, deadline)
                 head, body = connection.response.head, parse_object(connection.response.body)
-                if not request.is_answered_by(body):
+                if head.status == 200 and not is_result_of(request.operation, body):
+                    body = {}
+                elif head.status == 200 and not request.is_answered_by(body):
                     connection.is_suspect = True
                     raise ConnectionError("the response belongs to another request")
         except NETWORK_ERRORS as error:
@@ -295,6 +279,20 @@ class Transport:
             raise self._explain(endpoint, error, written) from error
         self._record_headers(endpoint, head.headers)
         return Response(head.status, head.headers, body, sent)
+
+    async def _receive_response(self, request: Request, connection: Connection, cancel: Cancellation,
+                                deadline: float) -> None:
+        try:
+            if request.wait:
+                connection.deadline = min(deadline, connection.deadline + request.wait)
+                await self._poll(request, connection, cancel, deadline)
+            while connection.awaits_response:
+                await connection.receive(cancel)
+        except NETWORK_ERRORS:
+            # A refusal of credentials must not become an outage because its page is cut off.
+            if connection.response.head.status not in CREDENTIAL_ERRORS:
+                raise
+            connection.is_suspect = True
 
     def read_events(self, endpoint: Endpoint, operation: str, query: str, cancel: Cancellation, deadline: float,
                     retry_here: RetryHere) -> Generator[Event | Step, None, None]:
@@ -309,6 +307,8 @@ class Transport:
                     response = Response(head.status, head.headers, parse_object(connection.response.body), started)
                     advice = _read_advice(response)
                     expect_success(response)
+                if not head.headers.get("content-type", "").startswith("text/event-stream"):
+                    raise read_error(head.status, {})
                 retry_here.reset()
                 result = "OK"
             except HoldfastError as error:

@@ -8,12 +8,17 @@ from dataclasses import dataclass, field
 from typing import get_args
 
 from .._errors import InvalidArgument, NotFound
+from .._names import escape_name
 from .._quota import LONGEST_WAIT, Action
 from .._time import parse_duration
 from .._transport import Response
+from ._checks import check_namespace, invalid
 from ._locks import Json
 
 ROUNDING_ERROR = 1e-9
+MAX_POOL_NAME_BYTES = 255
+MAX_COST = 10 ** 12
+MAX_PRICES = 256
 
 
 @dataclass
@@ -34,22 +39,37 @@ class Pool:
         return max(tokens - ROUNDING_ERROR, 0) * self.per / self.rate
 
 
+def _is_plain(name: str) -> bool:
+    return "%" not in name and escape_name(name) == name.encode()
+
+
+def _check_price(price: Json, wait: float) -> str:
+    """Returns the action of a valid price."""
+    name, cost, action, window = price["pool"], price["cost"], price["action"], price.get("window")
+    if not isinstance(name, str) or not 0 < len(name) <= MAX_POOL_NAME_BYTES or not _is_plain(name):
+        raise invalid("pool", "1 to 255 lower-case letters, digits and . _ : - / (a letter or digit first)", name)
+    if type(cost) not in (int, float) or not 0 <= cost <= MAX_COST:
+        raise invalid("cost", f"a number from 0 to {MAX_COST}", cost)
+    if not isinstance(action, str) or (action := action.lower() or "take") not in get_args(Action):
+        raise invalid("action", "take, check, charge, refund or reset", action)
+    if window is not None and (type(window) is not int or action != "refund"):
+        raise invalid("window", "a whole number, and only with the action refund", window)
+    if wait and action != "take":
+        raise invalid("wait", "only with the action take", wait)
+    return action
+
+
 class Line:
     """One price of a request, with its bucket."""
 
-    def __init__(self, pools: dict[str, Pool], price: Json, time: float) -> None:
-        self.name, self.cost, self.action = price["pool"], price["cost"], price["action"]
+    def __init__(self, pools: dict[str, Pool], price: Json, wait: float, time: float) -> None:
+        self.name, self.cost, self.action = price["pool"], price["cost"], _check_price(price, wait)
         if self.name not in pools:
             raise NotFound(f"there is no pool {self.name!r}; create it with set_pool", field="pool")
         self.pool = pool = pools[self.name]
         if not (key := price.get("key")):
             raise InvalidArgument(f"the pool {self.name} is per key, but the request has no key (allowed: at least one "
                                   "byte)", field="key", limit="at least one byte")
-        if self.action not in get_args(Action):
-            raise InvalidArgument(f"{self.action!r} is not an action", field="action",
-                                  limit="take, check, charge, refund or reset")
-        if not isinstance(self.cost, (int, float)) or self.cost < 0:
-            raise InvalidArgument(f"the cost is {self.cost!r}", field="cost", limit="a number from 0")
         self.key = "sha256:" + hashlib.sha256(key.encode()).hexdigest()[:32] if price.get("hash_key") else key
         self.bucket = bucket = pool.buckets.setdefault(self.key, Bucket())
         bucket.missing, bucket.at = max(bucket.missing - (time - bucket.at) * pool.rate / pool.per, 0), time
@@ -97,7 +117,11 @@ def allow(pools: dict[str, Pool], request: Json, time: float) -> Response:
     wait = parse_duration(request.get("wait"))
     if wait > LONGEST_WAIT:
         raise InvalidArgument("the wait is longer than 24 hours", field="wait", limit="0s to 24h")
-    lines = [Line(pools, price, time) for price in request.get("prices", [request])]
+    check_namespace(request.get("namespace", "default"))
+    prices = request.get("prices", [request])
+    if len(prices) > MAX_PRICES:
+        raise invalid("prices", f"1 to {MAX_PRICES}", len(prices))
+    lines = [Line(pools, price, wait, time) for price in prices]
     if wait and len({line.key for line in lines}) > 1:
         raise InvalidArgument("the prices of a request that waits have different keys", field="wait", limit="one key")
     for line in lines:

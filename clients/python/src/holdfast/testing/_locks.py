@@ -7,10 +7,10 @@ import secrets
 from dataclasses import dataclass, field
 from typing import Any
 
-from .._names import escape_name
+from .._names import format_fence, readable_name
 from .._results import Share
 from .._time import format_duration, parse_duration
-from . import _names
+from . import _checks
 
 Json = dict[str, Any]
 #: A namespace and an escaped name.
@@ -27,14 +27,17 @@ PRINCIPAL = "anonymous"
 
 
 def key_of(request: Json) -> Key:
-    return request["namespace"], _names.escaped(request["resource"])
+    return _checks.check_namespace(request["namespace"]), _checks.escaped(request["resource"])
 
 
-def _check_policy(request: Json) -> None:
+def _check_claim(request: Json) -> None:
+    _checks.check_namespace(request["namespace"])
+    _checks.check_text(request["owner"], "owner", _checks.MAX_OWNER_BYTES)
+    _checks.check_metadata(request.get("metadata", {}))
     if "ttl" in request:
-        _names.read_duration(request, "ttl", MIN_TTL, MAX_TTL)
+        _checks.read_duration(request, "ttl", MIN_TTL, MAX_TTL)
     if 0 < parse_duration(request.get("wait")) < math.inf:  # Only the in-memory transport sends an endless wait.
-        _names.read_duration(request, "wait", 0, MAX_WAIT)
+        _checks.read_duration(request, "wait", 0, MAX_WAIT)
 
 
 @dataclass(eq=False)
@@ -134,7 +137,8 @@ class Locks:
 
     def acquire(self, request: Json, value: str = "", share: Share | None = None) -> Claim:
         """Returns a claim that has no outcome while it waits."""
-        _check_policy(request)
+        _check_claim(request)
+        _checks.check_text(value, "value", _checks.MAX_VALUE_BYTES)
         key, wait = key_of(request), parse_duration(request.get("wait"))
         session = self.claims.get(request.get("session_id", ""))
         claim = Claim(request, self.time, key, session, value, share, end=self.time + wait)
@@ -178,14 +182,15 @@ class Locks:
         return {"released": cause == "RELEASED", "cause": cause}
 
     def proclaim(self, request: Json) -> Json:
+        value = _checks.check_text(request["value"], "value", _checks.MAX_VALUE_BYTES)
         if claim := self.claims.get(request["lease_id"]):
-            claim.value = request["value"]
+            claim.value = value
             self._log("PROCLAIMED", claim)
             return {"proclaimed": True}
         return {"proclaimed": False, "cause": self.ended[request["lease_id"]]}
 
     def open_session(self, request: Json) -> Json:
-        _check_policy(request)
+        _check_claim(request)
         session = Claim(request, self.time, outcome={})
         self.claims[session.id] = session
         return {"opened": {"session_id": session.id, "session_fp": secrets.token_hex(6), **self.extend(session)}}
@@ -206,7 +211,7 @@ class Locks:
         queue = [{"owner": each.request["owner"], "principal": PRINCIPAL, "wait_left": self._time_left(each),
                   "waiting_for": format_duration(self.time - each.since), "blocks_queue": place == 0,
                   **each.share_fields()} for place, each in enumerate(self._queue(key))]
-        body = {"name": _names.readable(key[1]), "state": "FREE", "queue": queue[:100], "queue_length": len(queue),
+        body = {"name": readable_name(key[1]), "state": "FREE", "queue": queue[:100], "queue_length": len(queue),
                 "index": self.index}
         if holders is None:
             return body
@@ -247,14 +252,13 @@ class Locks:
         holders = self.holders.setdefault(claim.key, [])
         claim.generation = holders[0].generation if holders else claim.token
         grant = {"lease_id": claim.id, "fencing_token": claim.token,
-                 "fence": f"{claim.generation}@{_names.in_fence(claim.key[1])}", **self.extend(claim)}
+                 "fence": format_fence(claim.generation, claim.key[1]), **self.extend(claim)}
         if claim.share and claim.share.limit and claim.share.permits == 1:
             claim.slot = min(set(range(len(holders) + 1)) - {holder.slot for holder in holders})
-            slot_name = escape_name(f"{claim.key[1]}/{claim.slot}").decode()
-            grant["slot_fence"] = f"{claim.token}@{_names.in_fence(slot_name)}"
+            grant["slot_fence"] = format_fence(claim.token, f"{claim.key[1]}/{claim.slot}")
         holders.append(claim)
         self.claims[claim.id] = claim
-        claim.outcome = {"name": _names.readable(claim.key[1]), "granted": {**grant, **claim.share_fields()}}
+        claim.outcome = {"name": readable_name(claim.key[1]), "granted": {**grant, **claim.share_fields()}}
         self._log("GRANTED", claim)
 
     def _refuse(self, claim: Claim, code: str, cause: str = "") -> None:
@@ -268,7 +272,7 @@ class Locks:
         assert claim.key is not None
         namespace, name = claim.key
         self.log.append({"index": len(self.log), "kind": kind, "namespace": namespace, "resource": name,
-                         "name": _names.readable(name), "fencing_token": claim.token, "owner": claim.request["owner"],
+                         "name": readable_name(name), "fencing_token": claim.token, "owner": claim.request["owner"],
                          "cause": cause, "value": claim.value, **claim.share_fields()})
         if claim.share:
             self.log[-1]["holders"] = _sharing(self.holders.get(claim.key, []))["holders"]

@@ -18,7 +18,7 @@ from .._gevent import Job
 from .._retry_here import RetryHere
 from .._runtime import Runtime
 from .._sse import Event
-from .._steps import Sleep, Step
+from .._steps import Sleep, Step, sleep
 from .._threads import Workers
 from .._time import Seconds, now, to_seconds
 from .._transport import Request, Response, Transport
@@ -77,7 +77,7 @@ class MemoryService(ClientSource):
             left -= step
 
     def set_available(self, available: bool) -> None:
-        """While the service is unavailable, requests fail at once, and leases are lost when their time is up."""
+        """While the service is unavailable, calls fail unless they wait, and leases are lost at their deadlines."""
         with self._model.mutex:
             self._model.settle()
             renewed = self._renew_healthy_leases() if available != self._model.available else []
@@ -205,7 +205,14 @@ class _MemoryTransport(Transport):
 
     async def call(self, request: Request, cancel: Cancellation, deadline: float,
                    attempt_timeout: float | None = None) -> Response:
-        return await self.attempt(request, cancel)  # Retries would only make the test of an outage slow.
+        while True:
+            try:
+                return await self.attempt(request, cancel)
+            except Unavailable as error:
+                # Retries beyond the caller's wait would only make the test of an outage slow.
+                if not (request.on_outage and request.on_outage(error)):
+                    raise
+            await sleep(POLL_INTERVAL, cancel)
 
     def pause_after(self, failures: int) -> float:
         return POLL_INTERVAL
@@ -214,7 +221,7 @@ class _MemoryTransport(Transport):
                         deadline: float, timeout: float | None) -> Response:
         await Sleep(0)  # As at a server, other tasks run during a request.
         cancel._check()
-        fields = json.loads(content)
+        fields = json.loads(request.encode() if request.stamp else content)
         try:
             if request.operation == "allow":
                 return self._model.allow(fields)

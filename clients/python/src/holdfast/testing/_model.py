@@ -14,8 +14,8 @@ from .._steps import Sleep, Step
 from .._time import now
 from .._transport import Response
 from ._buckets import Pool, allow
+from ._checks import check_namespace, escaped, escaped_prefix, invalid
 from ._locks import Claim, Json, Locks, key_of
-from ._names import escaped_prefix
 from ._runs import Runs
 
 # A waiting call looks at the clock this often.
@@ -38,7 +38,7 @@ class Model:
         self._routes: dict[str, Callable[[Json], Json | Claim]] = {
             "locks/acquire": locks.acquire, "locks/acquire-shared": locks.acquire_shared, "locks/cancel": locks.cancel,
             "locks/renew": locks.renew, "locks/release": locks.release, "locks/describe": locks.describe,
-            "locks/check-run": runs.check, "locks/record-run": runs.record,
+            "locks/check-period": runs.check_period, "locks/check-run": runs.check, "locks/record-run": runs.record,
             "elections/campaign": lambda request: locks.acquire(request["acquire"], request["value"]),
             "elections/proclaim": locks.proclaim, "elections/resign": locks.release, "elections/leader": locks.leader,
             "sessions/open": locks.open_session, "sessions/keep-alive": locks.keep_alive,
@@ -77,9 +77,13 @@ class Model:
     def watch(self, query: Json, cancel: Cancellation) -> Iterator[Event | Step]:
         with self.mutex:
             self._admit()
-            index = int(query.get("after_index", self.locks.index))
+            position = query.get("after_index", str(self.locks.index))
+        if not position.isdecimal():
+            raise invalid("after_index", "a position in the log", position)
+        index = int(position)
         prefix, exact = query["prefix"], "exact" in query
-        name = key_of({**query, "resource": prefix})[1] if exact else escaped_prefix(prefix)
+        check_namespace(query["namespace"])
+        name = escaped(prefix, "prefix") if exact else escaped_prefix(prefix)
         yield Event("started", json.dumps({"started_at": index}), str(index))
         for change in self._follow(query["namespace"], index, cancel):
             if isinstance(change, Step):
