@@ -215,7 +215,7 @@ class ErrorPages(OneServer):
           bind 127.0.0.1:{port}
           timeout client 1m
           log global
-          log-format %HP
+          log-format %HPO
           http-request return status {status} content-type {content_type} string '{body}'
         """
 
