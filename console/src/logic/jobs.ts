@@ -5,10 +5,7 @@ export function firstNamespace(visible: string[]): string {
   return visible.includes("default") ? "default" : (visible[0] ?? "default");
 }
 
-/** An older server has no route for the list, and a newer one may be at a lower feature level. */
+/** An older server has no route for the list. */
 export function isListUnsupported(error: ApiError | undefined): boolean {
-  return (
-    error?.reason === "FAILED_PRECONDITION" ||
-    (error?.reason === "NOT_FOUND" && error.field === "path")
-  );
+  return error?.reason === "NOT_FOUND" && error.field === "path";
 }

@@ -43,8 +43,8 @@ function NoJobs() {
 function Unsupported() {
   return (
     <div class="card">
-      <Empty icon="job" title="Listing jobs needs feature level 7">
-        Upgrade the servers, and then raise the level.
+      <Empty icon="job" title="This server is too old to list jobs">
+        The list appears when all nodes have been upgraded.
       </Empty>
     </div>
   );

@@ -62,5 +62,5 @@ browserTest("the list explains that an older server lacks it", async (page) => {
     route.continue({ url: route.request().url().replace("/runs", "/unknown") }),
   );
   await page.goto("/ui/jobs");
-  await shows(main(page), "Listing jobs needs feature level 7");
+  await shows(main(page), "This server is too old to list jobs");
 });

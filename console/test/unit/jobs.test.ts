@@ -9,9 +9,8 @@ test("the list of jobs begins in a namespace that the identity may see", () => {
   assert.equal(firstNamespace([]), "default");
 });
 
-test("a missing route or a low feature level is told apart from other errors", () => {
+test("a missing route is told apart from other errors", () => {
   assert.ok(isListUnsupported(new ApiError("NOT_FOUND", "", "path")));
-  assert.ok(isListUnsupported(new ApiError("FAILED_PRECONDITION", "")));
   assert.ok(!isListUnsupported(new ApiError("NOT_FOUND", "", "namespace")));
   assert.ok(!isListUnsupported(new ApiError("UNAVAILABLE", "")));
   assert.ok(!isListUnsupported(undefined));
