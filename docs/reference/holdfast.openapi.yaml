@@ -2596,14 +2596,13 @@ components:
         reason: {type: string}
     ForgetRunResponse:
       type: object
-      required: [resource, forgotten]
+      required: [resource]
       properties:
         resource:
           type: string
           description: >-
             The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
             literal `%` is `%25`. Responses have the escaped form of the name.
-        forgotten: {type: boolean}
     Grant:
       type: object
       required: [lease_id, fencing_token, provisional, guarantee, lease_fp]

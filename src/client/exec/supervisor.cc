@@ -33,6 +33,7 @@ std::vector<std::string> EnvironmentOf(const Command& command, const ToSuperviso
       "HOLDFAST_RESOURCE=" + command.resource,
       "HOLDFAST_FENCING_TOKEN=" + std::to_string(start.fencing_token),
       "HOLDFAST_FENCE=" + std::to_string(start.fence_token) + "@" + command.fence_name,
+      std::string("HOLDFAST_MODE=") + (command.is_shared ? "SHARED" : "EXCLUSIVE"),
       std::string("HOLDFAST_LEASE_ID=") + start.lease_id};
   if (start.run_key[0] != 0) {
     added.push_back(std::string("HOLDFAST_RUN_KEY=") + start.run_key);

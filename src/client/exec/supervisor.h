@@ -34,7 +34,8 @@ namespace holdfast::exec {
 struct Command {
   std::vector<std::string> words;  // the program, searched on PATH, and its arguments
   std::string resource;
-  std::string fence_name = {};    // This follows the token in HOLDFAST_FENCE.
+  std::string fence_name = {};  // This follows the token in HOLDFAST_FENCE.
+  bool is_shared = false;
   bool spares_leftovers = false;  // what it leaves behind when it ends goes on
   // Runs in the supervisor when the wrapper is gone and the command has been stopped for that. May
   // be empty.

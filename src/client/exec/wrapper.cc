@@ -130,8 +130,8 @@ class Wrapper::Holding {
     }
     if (stopped_work_) {
       return job_->SkipRecord(
-          "processes that it had started were stopped; wait for them in the command, or keep them "
-          "with --leave-daemons");
+          "processes that it had started were stopped; let the command wait for them, or pass "
+          "--leave-daemons if they are no part of the job");
     }
     job_->Record(end_.lock.grant->lease_id, [this] {
       return lock_->EnsureHeld() && !Ends(NextSignal(wrapper_.signal_file_).number);

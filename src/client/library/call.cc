@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/library/lost_place.h"
 #include "common/base/check.h"
 #include "common/base/planted.h"
 
@@ -251,7 +252,7 @@ void Call::Finish(const Error& why) {
     shared_.outage.RecordFailedCall(why, *absent_at_);
   }
   EndProbe();
-  if (refused_token_.has_value()) {
+  if (refused_token_.has_value() && IsTemporary(why)) {
     error_ = refused_token_;
   } else if (may_have_been_done_) {
     error_->code = ErrorCode::kUnknownOutcome;

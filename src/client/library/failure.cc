@@ -85,16 +85,17 @@ std::optional<Duration> ParseRetryHere(const std::string& text) {
 }
 
 // A proxy without a route causes UNIMPLEMENTED too. Servers up to 0.2.0 send it without a message,
-// as Envoy does, but never for the methods that every release has.
+// as Envoy does, but never for the methods that every release has, or for one that follows
+// CheckRun.
 bool IsUnimplementedAtProxy(const WireFailure& failure) {
   if (failure.message.ends_with(": ") || failure.message.empty()) {
-    constexpr std::array kInEveryRelease = {
-        "/Acquire", "/Renew",   "/Release", "/Cancel",    "/Watch", "/Campaign",    "/Proclaim",
-        "/Resign",  "/Observe", "/Open",    "/KeepAlive", "/Close", "/GetNamespace"};
-    return std::any_of(kInEveryRelease.begin(), kInEveryRelease.end(),
+    constexpr std::array kAlwaysImplemented = {
+        "/Acquire", "/Renew",   "/Release", "/Cancel",    "/Watch", "/Campaign",     "/Proclaim",
+        "/Resign",  "/Observe", "/Open",    "/KeepAlive", "/Close", "/GetNamespace", "/RecordRun"};
+    return std::any_of(kAlwaysImplemented.begin(), kAlwaysImplemented.end(),
                        [&](const char* name) { return failure.method.ends_with(name); });
   }
-  return !failure.message.ends_with("this listener does not implement this method");
+  return !failure.message.ends_with(" does not implement this method");
 }
 
 }  // namespace

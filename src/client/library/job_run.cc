@@ -7,6 +7,7 @@
 #include "client/library/sharing.h"
 #include "common/base/check.h"
 #include "common/base/clock.h"
+#include "common/base/errors.h"
 #include "common/base/status_macros.h"
 
 namespace holdfast::client {
@@ -50,13 +51,23 @@ Result<CheckRunResult> JobRun::SendCheck() {
   if (once.is_periodic() || !once.time_zone.empty()) {
     auto answer = client_.CheckPeriod(lock_.resource, once, call_.Elapsed(BootNow()),
                                       lock_.namespace_name, stop_);
-    // An older service can only say which period it is now.
     if (answer.ok() || answer.error().code != ErrorCode::kUnsupported ||
         once.calendar != Calendar::kNone) {
       return answer;
     }
   }
-  return client_.CheckRun(lock_.resource, once, lock_.namespace_name, stop_);
+  auto answer = client_.CheckRun(lock_.resource, once, lock_.namespace_name, stop_);
+  if (answer.ok() && once.is_periodic() && call_.MayHaveLeftPeriod(BootNow(), WallNow())) {
+    result_.missed = true;
+    return UnavailableError(
+        "the service has responded only in the next period, and is too old to check an earlier "
+        "one");
+  }
+  // The service has supported the first check, so this response is a proxy's.
+  if (!answer.ok() && answer.error().code == ErrorCode::kUnsupported && !due_.key.empty()) {
+    return UnavailableError(answer.error().message);
+  }
+  return answer;
 }
 
 bool JobRun::Check() {
@@ -104,8 +115,9 @@ bool JobRun::KeepsWaiting(const LockUpdate& end) const {
   if (end.refusal.has_value() && end.refusal->code == RefusalCode::kWaitTimeout) {
     return !is_last_wait_;
   }
-  return AsksAgain(end, /*asked_before=*/true) ||
-         (end.error.has_value() && IsTemporary(*end.error));
+  // Without a refusal or an error, the process was paused until its grant had expired.
+  return end.refusal.has_value() ? AsksAgain(end, /*asked_before=*/true)
+                                 : !end.error.has_value() || IsTemporary(*end.error);
 }
 
 void JobRun::GiveUp(LockUpdate end) {
@@ -115,8 +127,9 @@ void JobRun::GiveUp(LockUpdate end) {
   }
   const bool has_timed_out = end.refusal.has_value()
                                  ? end.refusal->code == RefusalCode::kWaitTimeout
-                                 : end.error.has_value() && IsTemporary(*end.error);
-  result_.missed = result_.missed || (has_timed_out && call_.WaitsUntilMissed());
+                                 : !end.error.has_value() || IsTemporary(*end.error);
+  result_.missed =
+      result_.missed || (has_timed_out && !IsDeliberate(end.cause) && call_.WaitsUntilMissed());
   result_.lock = std::move(end);
 }
 

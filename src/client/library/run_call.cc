@@ -45,6 +45,13 @@ void RunCall::RecordDue(const DueRun& due) {
   once_ = {.key = due.key, .remember = due.remember};
 }
 
+bool RunCall::MayHaveLeftPeriod(BootTime now, WallTime wall) const {
+  HF_CHECK(once_.period > Duration{}, "an older service has only periods of a fixed length");
+  const Duration lead = std::min<Duration>(Seconds(30), once_.period / 2);
+  const Duration since_start = (wall.time_since_epoch() + lead) % once_.period;
+  return Elapsed(now) >= Seconds(1) && Elapsed(now) > since_start;
+}
+
 std::optional<Duration> RunCall::WaitLeft(BootTime now) const {
   const BootTime end = std::min(wait_ends_, missed_at_);
   return end == kNever ? std::nullopt : std::optional(std::max(end - now, Duration{}));

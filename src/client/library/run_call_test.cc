@@ -26,6 +26,14 @@ TEST(RunCall, WithAnOlderServiceACallWaitsForOnePeriod) {
   EXPECT_TRUE(call.WaitsUntilMissed());
 }
 
+TEST(RunCall, ALateResponseOfAnOlderServiceCountsOnlyWithinThePeriod) {
+  const RunCall call({.period = Seconds(3600)}, std::nullopt, kCallBegins);
+  const WallTime boundary(Seconds(3600 * 500'000 - 30));
+  EXPECT_FALSE(call.MayHaveLeftPeriod(kCallBegins + Millis(900), boundary));
+  EXPECT_FALSE(call.MayHaveLeftPeriod(kCallBegins + Seconds(600), boundary + Seconds(600)));
+  EXPECT_TRUE(call.MayHaveLeftPeriod(kCallBegins + Seconds(601), boundary + Seconds(600)));
+}
+
 TEST(RunCall, AShortWaitEndsWithoutAMissAndAKeyHasNoDeadline) {
   const RunCall hurried({.period = Seconds(60)}, Seconds(5), kCallBegins);
   EXPECT_EQ(hurried.WaitLeft(kCallBegins + Seconds(6)), Duration{});

@@ -63,9 +63,12 @@ Result<SearchPage<RunRecord>> DecodeRuns(std::string_view body) {
   return page;
 }
 
-Result<bool> DecodeForgetRun(std::string_view body) {
-  v1::ForgetRunResponse from;
-  return Parse(body, from) ? Result<bool>(from.forgotten()) : Unreadable("ForgetRun");
+// Says what a request needs if an older server or agent does not know it. The service's own error
+// about its feature level says that already.
+Error ExplainUnknownMethod(const Error& error, const std::string& feature) {
+  return error.code == ErrorCode::kUnsupported && error.field.empty()
+             ? error.WithContext(feature + " needs servers and agents newer than 0.3.0")
+             : error;
 }
 
 // Returns the outcome, unless `run` has it.
@@ -143,11 +146,9 @@ Result<CheckRunResult> Client::CheckPeriod(const std::string& resource, const On
   if (answer.ok()) {
     return DecodeCheck(answer->body, answer->timing.sent);
   }
-  return answer.error().code == ErrorCode::kUnsupported && once.calendar != Calendar::kNone
-             ? answer.error().WithContext(
-                   "a calendar period needs feature level 7, and servers and agents newer than "
-                   "0.3.0")
-             : answer.error();
+  return ExplainUnknownMethod(answer.error(), once.calendar == Calendar::kNone
+                                                  ? "CheckPeriod"
+                                                  : "a calendar period, from feature level 7,");
 }
 
 Result<CheckRunResult> Client::CheckRun(const std::string& resource, const Once& once,
@@ -191,21 +192,23 @@ Result<SearchPage<RunRecord>> Client::ListRuns(const RunSearch& search) {
   to.set_last_only(search.last_only);
   to.set_page_size(search.page_size);
   to.set_page_token(search.page_token);
-  return impl_->Ask(Repeat::kRead, Raw("/holdfast.v1.Locks/ListRuns", to), DecodeRuns);
+  auto page = impl_->Ask(Repeat::kRead, Raw("/holdfast.v1.Locks/ListRuns", to), DecodeRuns);
+  return page.ok() ? std::move(page) : ExplainUnknownMethod(page.error(), "a list of runs");
 }
 
-Result<bool> Client::ForgetRun(const std::string& resource, const std::string& key,
-                               const std::string& reason, const std::string& namespace_name) {
+Status Client::ForgetRun(const std::string& resource, const std::string& key,
+                         const std::string& reason, const std::string& namespace_name) {
   v1::ForgetRunRequest to;
   to.set_namespace_(impl_->NamespaceOr(namespace_name));
   to.set_resource(resource);
   to.set_key(key);
   to.set_reason(reason);
   // A second attempt could delete the record of the run that the first one has allowed.
-  return impl_->Ask(
-      Repeat::kOnce,
-      Expecting<v1::ForgetRunResponse>(Raw("/holdfast.v1.Locks/ForgetRun", to), resource),
-      DecodeForgetRun);
+  const auto make = [&](BootTime /*now*/) {
+    return Expecting<v1::ForgetRunResponse>(Raw("/holdfast.v1.Locks/ForgetRun", to), resource);
+  };
+  const auto answer = impl_->Wait(Repeat::kOnce, {}, make, {});
+  return answer.ok() ? Status() : ExplainUnknownMethod(answer.error(), "forgetting a run");
 }
 
 RunOnceResult Client::RunOnce(const RunOnceGoal& goal, const Job& job,

@@ -87,6 +87,8 @@ TEST(Classify, OnlyHoldfastSaysThatAMethodIsUnsupported) {
   EXPECT_EQ(code(12, "", "CheckRun"), ErrorCode::kUnsupported);
   EXPECT_EQ(code(12, "this listener does not implement this method", "Acquire"),
             ErrorCode::kUnsupported);
+  EXPECT_EQ(code(12, "the agent does not implement this method", "CheckRun"),
+            ErrorCode::kUnsupported);
   EXPECT_EQ(code(12, "", "Acquire"), ErrorCode::kUnavailable);
   EXPECT_EQ(code(12, "Received http2 header with status: 404", "CheckRun"),
             ErrorCode::kUnavailable);

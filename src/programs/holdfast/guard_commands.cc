@@ -111,11 +111,11 @@ int CheckFence(const Invocation& invocation, const FenceFlags& flags) {
 }
 
 int PrintSlotFences(const Invocation& invocation, std::uint64_t count) {
-  const std::string token = VariableOrEmpty("HOLDFAST_FENCING_TOKEN");
-  const bool is_shared = !VariableOrEmpty("HOLDFAST_SLOT").empty() ||
-                         !VariableOrEmpty("HOLDFAST_FENCE").starts_with(token + "@");
-  const auto fences = client::MakeSlotFences(is_shared ? 0 : ParseCount(token).value_or(0),
-                                             VariableOrEmpty("HOLDFAST_RESOURCE"), count);
+  const std::uint64_t token =
+      VariableOrEmpty("HOLDFAST_MODE") == "EXCLUSIVE"
+          ? ParseCount(VariableOrEmpty("HOLDFAST_FENCING_TOKEN")).value_or(0)
+          : 0;
+  const auto fences = client::MakeSlotFences(token, VariableOrEmpty("HOLDFAST_RESOURCE"), count);
   if (!fences.ok()) {
     return Fail(invocation, fences.error().WithContext("under `holdfast lock NAME --`"));
   }

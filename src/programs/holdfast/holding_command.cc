@@ -240,7 +240,8 @@ bool CheckJob(const Invocation& invocation, const HoldingCommand& holding, exec:
         level_notice.Print();
       }
     });
-  } while (job.result().lock.error.has_value() && patience.GoesOn(*job.result().lock.error));
+  } while (!job.result().missed && job.result().lock.error.has_value() &&
+           patience.GoesOn(*job.result().lock.error));
   return is_due;
 }
 
@@ -489,6 +490,7 @@ int RunSupervised(const Invocation& invocation, const HoldingCommand& holding, i
       exec::Wrapper::Create({.words = holding.command,
                              .resource = holding.goal.acquire.resource,
                              .fence_name = FenceNameOfKey(KeyOfLockName(LockNameOf(holding))),
+                             .is_shared = holding.goal.acquire.is_shared(),
                              .spares_leftovers = holding.leave_daemons,
                              .when_orphaned = ReleaseAtAgent(invocation.connection, holding)});
   if (!wrapper.ok()) {

@@ -42,7 +42,7 @@ int ListRuns(const Invocation& invocation, client::Client& client, client::RunSe
 int ForgetRun(const Invocation& invocation, client::Client& client,
               const ForgetRunOptions& options) {
   LevelNotice level_notice(invocation, client, core::kCalendarLevel);
-  const Result<bool> forgotten = SendAtLevel(invocation, client, core::kCalendarLevel, [&] {
+  const Status forgotten = SendAtLevel(invocation, client, core::kCalendarLevel, [&] {
     return client.ForgetRun(options.resource, options.key, options.reason);
   });
   if (!forgotten.ok()) {
@@ -50,10 +50,9 @@ int ForgetRun(const Invocation& invocation, client::Client& client,
                 {.request_id = {}, .look_first = "runs list", .instead = {}});
   }
   level_notice.Print();
-  Print(invocation.format, {{"forgotten", *forgotten},
-                            {"resource", EscapedLockName(options.resource)},
-                            {"key", options.key}});
-  return *forgotten ? kDone : kNotAcquired;
+  Print(invocation.format,
+        {{"resource", EscapedLockName(options.resource)}, {"forgotten", options.key}});
+  return kDone;
 }
 
 }  // namespace
@@ -84,7 +83,7 @@ void AddRunCommands(CommandLine& line) {
       .Required()
       .Text("--reason", options->reason, "Why the job must run again; recorded in the audit log")
       .Example("holdfast runs forget billing 2027-01 --reason 'the prices were wrong'")
-      .Exits({kOutcomeUnknown, kNotAcquired})
+      .Exits({kOutcomeUnknown})
       .Run([options](const Invocation& invocation) {
         return WithClient(invocation, [&](client::Client& client) {
           return ForgetRun(invocation, client, *options);

@@ -140,8 +140,7 @@ Status WriteForgetRun(const v1::ForgetRunRequest& request, engine::Reply& reply,
     return outcome.error();
   }
   response.set_resource(request.resource());
-  response.set_forgotten((*outcome)->forgotten);
-  return {};
+  return (*outcome)->forgotten ? Status() : core::NoRecordError(request.resource(), request.key());
 }
 
 Result<engine::Request> ReadRespCheckPeriod(ArgumentReader& reader, const std::string& principal) {

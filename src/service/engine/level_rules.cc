@@ -46,9 +46,6 @@ const char* MissingTargetOf(const core::Command& command, std::uint32_t level) {
   if (level < core::KubernetesMessages::kFirstLevel && HasBody<core::DeleteLease>(command)) {
     return "Kubernetes Lease";
   }
-  if (level < core::RunMessages::kFirstLevel && HasBody<core::ForgetRun>(command)) {
-    return "record of a run";
-  }
   if (const auto* change = std::get_if<core::ChangeIdentity>(&command.body);
       level < core::IdentityMessages::kFirstLevel && change != nullptr && !change->MayCreate()) {
     return "identity in the log";

@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <string>
 #include <tuple>
 
@@ -81,7 +82,11 @@ TEST(TimeZones, AnUpdateOfTheDatabaseNeedsNoRestart) {
   const auto offset = [] {
     return LoadTimeZone("Office")->At(absl::FromUnixSeconds(1 << 30)).offset;
   };
-  fs::copy_file("/usr/share/zoneinfo/Asia/Tokyo", folder + "/Office");
+  std::ofstream(folder + "/Office") << "damaged";
+  fs::last_write_time(folder + "/Office", fs::file_time_type::clock::now() - 2 * kPeriodTestHour);
+  EXPECT_FALSE(LoadTimeZone("Office").ok());
+  fs::copy_file("/usr/share/zoneinfo/Asia/Tokyo", folder + "/Office",
+                fs::copy_options::overwrite_existing);
   EXPECT_EQ(offset(), 9 * 3600);
   fs::copy_file("/usr/share/zoneinfo/Asia/Dubai", folder + "/Office",
                 fs::copy_options::overwrite_existing);

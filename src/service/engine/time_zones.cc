@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <system_error>
 #include <vector>
 
@@ -14,9 +16,9 @@
 namespace holdfast::engine {
 namespace {
 
-struct LoadedZone {
-  absl::TimeZone zone;
-  std::filesystem::file_time_type changed_at;
+struct ZoneFile {
+  std::optional<absl::TimeZone> zone;  // From the last version that could be loaded.
+  std::optional<std::filesystem::file_time_type> changed_at;
   std::size_t loads = 0;
 };
 
@@ -41,24 +43,26 @@ Result<absl::TimeZone> LoadTimeZone(const std::string& name) {
     return absl::UTCTimeZone();
   }
   static std::mutex mutex;
-  static std::map<std::string, LoadedZone> zones;
+  static std::map<std::string, ZoneFile> files;
   const std::lock_guard lock(mutex);
   const std::string folder = ZoneFolder();
   const std::filesystem::path file = folder + "/" + name;
   std::error_code error;
-  // Abseil remembers every name for ever, also a wrong one, so it gets only those of files.
+  // Abseil remembers every name for ever, also one that it could not load. It therefore gets only
+  // those of files that can be read now, and another slash for each version of a file.
   if (IsZoneName(name) && std::filesystem::is_regular_file(file, error)) {
+    ZoneFile& known = files[name];
     const auto changed_at = std::filesystem::last_write_time(file, error);
-    LoadedZone loaded = zones.contains(name) ? zones[name] : LoadedZone{};
-    // It never reads a name again either, so each version of a file gets another slash.
-    if ((loaded.loads == 0 || loaded.changed_at != changed_at) &&
-        absl::LoadTimeZone(folder + std::string(++loaded.loads, '/') + name, &loaded.zone)) {
-      loaded.changed_at = changed_at;
-      zones[name] = loaded;
+    if (known.changed_at != changed_at && std::ifstream(file).is_open()) {
+      known.changed_at = changed_at;
+      if (absl::TimeZone zone;
+          absl::LoadTimeZone(folder + std::string(++known.loads, '/') + name, &zone)) {
+        known.zone = zone;
+      }
     }
   }
-  if (const auto found = zones.find(name); found != zones.end()) {
-    return found->second.zone;
+  if (const auto found = files.find(name); found != files.end() && found->second.zone) {
+    return *found->second.zone;
   }
   const bool has_database = std::filesystem::exists(folder + "/UTC", error);
   return InvalidArgument("time_zone", "an IANA name such as Europe/London",

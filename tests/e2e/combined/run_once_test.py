@@ -146,6 +146,7 @@ class OneServer(Case):
     def test_an_operator_sees_a_success_and_forgets_it(self):
         server = self.server("--audit-log", self.path("audit"))
         self.assert_runs(server)
+        self.assertIn("no record", server.run("runs", "forget", "job", "v2").err)
         first = self.job(server, *MONTHLY, "--owner", "ann")
         self.assertEqual((first.out, json.loads(first.err)), ("ran\n", {"feature_level_raised_to": 7}))
         key = self.assert_done(server, *MONTHLY)["key"]
@@ -153,8 +154,8 @@ class OneServer(Case):
         self.assertEqual((last["key"], last["owner"]), (key, "ann"))
         self.assertEqual([run["key"] for run in server.json("runs", "list")["runs"]], ["v1", key])
         self.assertEqual([run["key"] for run in server.json("runs", "list", "jo", "--last")["runs"]], [key])
-        self.assertTrue(server.json("runs", "forget", "job", key, "--reason", "wrong prices")["forgotten"])
-        self.assertFalse(server.json("runs", "forget", "job", key, code=75)["forgotten"])
+        self.assertEqual(server.json("runs", "forget", "job", key, "--reason", "wrong prices")["forgotten"], key)
+        self.assertEqual(server.run("runs", "forget", "job", key).code, 64)
         harness.wait_audit(self.path("audit"), lambda line: (line.get("outcome"), line.get("reason")) == (
             "FORGOTTEN", "wrong prices"), "the reason is audited")
         server.restart()

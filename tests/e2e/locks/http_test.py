@@ -266,7 +266,7 @@ class Verbs(HttpCase):
                          "NEVER_HELD")
         self.assertIn("missed", post("/v1/locks/check-period", resource="report", period="60s", elapsed="120s"))
         self.assertEqual(both("/v1/locks/runs")["runs"], [])
-        self.assertIs(post("/v1/locks/forget-run", resource="report", key="v1")["forgotten"], False)
+        self.assertEqual(post("/v1/locks/forget-run", 404, resource="report", key="v1")["field"], "key")
         token = post("/v1/locks/acquire-shared", resource="gpus", limit=2)["granted"]["fencing_token"]
         self.assertEqual(both("/v1/locks/holders", resource="gpus")["holders"][0]["fencing_token"], token)
         self.assertEqual(post("/v1/locks/break-holder", resource="gpus", fencing_token=token, reason="test")["outcome"],

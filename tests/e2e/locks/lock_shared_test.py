@@ -83,7 +83,7 @@ class Jobs(Case):
         fences = self.holdfast.run("lock", "a", *slots).out.split()
         self.assertEqual(fences, [f"{int(job.token) + 1}@a/{slot}" for slot in range(2)])
         self.assertEqual([harness.run(*check, fence).code for fence in (fences[0], job.slot_fence)], [0, 76])
-        self.assertIn("exclusive", self.holdfast.run("lock", "a", "--limit", "2", *slots).err)
+        self.assertIn("exclusive", self.holdfast.run("lock", "a", "--shared", *slots).err)
         self.assertEqual(harness.run("fence", "slots", "2").code, 64)
 
     def test_readers_overlap_and_do_not_overtake_a_writer(self) -> None:

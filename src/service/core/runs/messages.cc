@@ -69,6 +69,13 @@ WallTime StartOfPeriod(WallTime time, Duration period) {
   return WallTime(early - early % period);
 }
 
+Error NoRecordError(const std::string& resource, const std::string& key) {
+  return {ErrorCode::kNotFound,
+          AbbreviatedLockName(resource) + " has no record of a run with the key " + key,
+          "key",
+          {}};
+}
+
 Status Check(const CheckRun& command) {
   if (command.call.has_value()) {
     return First({ValidateLockName(command.resource), CheckCall(command)});

@@ -151,6 +151,8 @@ struct RunsView {
   std::string next;           // The number and the lock of the next record, as NUMBER@LOCK.
 };
 
+Error NoRecordError(const std::string& resource, const std::string& key);
+
 Status Check(const CheckRun& command);
 Status Check(const RecordRun& command);
 Status Check(const ForgetRun& command);

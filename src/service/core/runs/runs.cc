@@ -89,6 +89,12 @@ RunForgotten Runs::Run(Context& context, const Origin& from, const ForgetRun& co
   return {true};
 }
 
+Status Runs::Admit(NamespaceId id, const ForgetRun& command) const {
+  return successes_.contains({id, command.resource, command.key})
+             ? Status()
+             : NoRecordError(command.resource, command.key);
+}
+
 RunsView Runs::Answer(const Look& look, const ListRuns& query) const {
   Position start{look.name_space, query.prefix, 0};
   if (const std::string_view from = query.from; !from.empty()) {

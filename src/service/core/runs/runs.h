@@ -27,6 +27,8 @@ class Runs final : public Part {
   Outcome Run(Context& context, const Origin& from, const CheckRun& command) const;
   Outcome Run(Context& context, const Origin& from, const RecordRun& command);
   RunForgotten Run(Context& context, const Origin& from, const ForgetRun& command);
+  // This keeps a mistyped key from raising the feature level of a single server.
+  Status Admit(NamespaceId id, const ForgetRun& command) const;
   RunsView Answer(const Look& look, const ListRuns& query) const;
   std::optional<RunView> ViewLastSuccess(const Look& look, const std::string& resource) const;
 

@@ -128,10 +128,10 @@ class HOLDFAST_API Client {
                                     const DueRun& run, const std::string& namespace_name = {});
   // Lists records by lock, and the oldest first.
   Result<SearchPage<RunRecord>> ListRuns(const RunSearch& search);
-  // Makes the job due again for this key, or returns false if it has no such record. It needs an
-  // administrator, and feature level 7.
-  Result<bool> ForgetRun(const std::string& resource, const std::string& key,
-                         const std::string& reason, const std::string& namespace_name = {});
+  // Makes the job due again for this key, or fails with kNotFound if it has no such record. It
+  // needs an administrator, and feature level 7.
+  Status ForgetRun(const std::string& resource, const std::string& key, const std::string& reason,
+                   const std::string& namespace_name = {});
 
   // --- locks that are kept elsewhere; from feature level 3 ---
   // The next token, for whoever holds such a lock. Look whether it is still held when this returns.
