@@ -42,13 +42,17 @@ Status JobRun::Validate() const {
         "request_id", "empty",
         "a job that runs once may need several requests, which get their own IDs");
   }
+  if (call_.once().calendar == Calendar::kNone && !call_.once().time_zone.empty()) {
+    return InvalidArgument("time_zone", "given together with a calendar",
+                           "a time zone needs a day, week or month of the calendar");
+  }
   return RequireExclusive(lock_, "a job that runs once");
 }
 
 Result<CheckRunResult> JobRun::SendCheck() {
   HF_RETURN_IF_ERROR(Validate());
   const Once& once = call_.once();
-  if (once.is_periodic() || !once.time_zone.empty()) {
+  if (once.is_periodic()) {
     auto answer = client_.CheckPeriod(lock_.resource, once, call_.Elapsed(BootNow()),
                                       lock_.namespace_name, stop_);
     if (answer.ok() || answer.error().code != ErrorCode::kUnsupported ||
