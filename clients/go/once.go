@@ -71,6 +71,13 @@ func (o Once) check() *Error {
 	return checkUTF8("key", o.key)
 }
 
+// mayHaveLeftPeriod reports whether an older service, which knows only the current period, may have
+// responded about a later one than the call's.
+func (o Once) mayHaveLeftPeriod(elapsed time.Duration, wall time.Time) bool {
+	lead := shorter(30*time.Second, o.period/2)
+	return elapsed >= time.Second && elapsed > (time.Duration(wall.UnixNano())+lead)%o.period
+}
+
 // Run describes the successful run of a job.
 type Run struct {
 	// Ran is true if this call ran the job, and false if it was done already.
@@ -117,7 +124,7 @@ func (c *Client) RunOnce(ctx context.Context, name string, once Once, job Job, o
 	o.budget = c.beginWait(o.maxWait)
 	r := &runner{client: c, name: name, options: o, once: once, job: job}
 	err := r.checkFirst(ctx)
-	if err != nil && o.budget.endedAtDeadline(err) {
+	if err != nil && err.Code != codeRunMissed && o.budget.endedAtDeadline(err) {
 		err = r.missed()
 	}
 	for err == nil && r.result.Key == "" {
@@ -164,6 +171,12 @@ func (r *runner) checkFirst(ctx context.Context) *Error {
 	}
 	if err != nil && err.Code == codeUnsupported {
 		due, err = r.checkRun(ctx, budget.retryTime(budget.start), wire.CheckRunRequest{Period: message.Period})
+		if err == nil && once.mayHaveLeftPeriod(budget.elapsed(), time.Now()) {
+			r.result = Run{}
+			err = r.missed()
+			err.Message += "; the service has responded only in the next period, and is too old to check an earlier one"
+			return err
+		}
 	}
 	if due == nil {
 		return err

@@ -154,6 +154,23 @@ func TestRunOnceAtAnOlderService(t *testing.T) {
 	equal(t, fmt.Sprint(m.await("locks/check-run", 2).fields), "map[key:k remember:60s resource:job]")
 }
 
+func TestALateResponseOfAnOlderServiceCountsOnlyWithinThePeriod(t *testing.T) {
+	hourly, boundary := OncePer(time.Hour), time.Unix(3600*500_000-30, 0)
+	equal(t, hourly.mayHaveLeftPeriod(900*time.Millisecond, boundary), false)
+	equal(t, hourly.mayHaveLeftPeriod(600*second, boundary.Add(600*second)), false)
+	equal(t, hourly.mayHaveLeftPeriod(601*second, boundary.Add(600*second)), true)
+	equal(t, OncePer(10*second).mayHaveLeftPeriod(second, time.Unix(1005, 0)), true)
+	for _, response := range []func(*exchange){dueFor("next"), alreadyDone} {
+		m := newMock(t)
+		m.on("locks/check-period", failing(404, `{"reason": "NOT_FOUND", "field": "path"}`))
+		m.on("locks/check-run", m.after(time.Hour, response))
+		run, err := m.client(Config{}).RunOnce(ctx, "job", hourly, forbiddenJob(t))
+		equal(t, strings.Contains(failsWith(t, err, "RUN_MISSED", ErrRunMissed, ErrHeld).Message, "too old"), true)
+		equal(t, run, Run{})
+		equal(t, m.count("locks/acquire"), 0)
+	}
+}
+
 func TestRunOnceMissesItsRun(t *testing.T) {
 	soon := replying(`{"due": {"key": "k", "remember": "7200s", "time_left": "20s"}}`)
 	for _, c := range []struct {

@@ -7,6 +7,7 @@ import pickle
 import signal
 import sys
 from concurrent.futures import Future, ThreadPoolExecutor
+from unittest import mock
 
 import holdfast
 from fake_server import DEADLINE, Reply, TestCase, in_event_loop, problem, refusal, wait_until
@@ -133,6 +134,23 @@ class Periods(Case):
         self.assertTrue(self.run_once(lambda *_: None).ran)
         self.assertEqual([request.body.get("period") for request in self.server.requests("locks/check-run")],
                          ["60s", None])
+
+    def test_a_late_response_of_an_older_service_counts_only_within_the_period(self):
+        for body, into_period, missed in (due(0).body, 599, True), (DONE.body, 599, True), (DONE.body, 900, False):
+            self.server.received.clear()
+            self.server.script("locks/check-period", NO_ROUTE)
+            gate = self.server.hold_back("locks/check-run", body=body)
+            with mock.patch("holdfast._run_once.time") as clock:
+                clock.time.return_value = 3600 * 500_000 - 30 + into_period
+                call = self.start(per=3600)
+                self.server.wait_for("locks/check-run")
+                self.skip_time(600)
+                gate.set()
+                if missed:
+                    self.assertRaisesRegex(holdfast.RunMissed, "too old", call.result, DEADLINE)
+                else:
+                    self.assertFalse(call.result(DEADLINE).ran)
+            self.assertEqual(self.operations(), ["check-period", "check-run"])
 
     def test_a_missed_run_is_a_refusal_with_its_key_and_the_last_outage(self):
         self.server.script("locks/check-period", Reply(b"", 404), Reply({"missed": {"key": "old"}}))

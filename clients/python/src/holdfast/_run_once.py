@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
+import time
 from typing import Any, Literal
 
 from . import _wire
@@ -68,10 +69,10 @@ class RunOnce:
         self._name = check_name(name)
         self._options = options
         self._lock_fields = {"namespace": core.config.namespace, "resource": name}
-        self._selection, period = _select_run(per, time_zone, key, remember)
+        self._selection, self._period = _select_run(per, time_zone, key, remember)
         self._wait = Wait(core, options.wait)
         #: The start deadline, and when the latest check of the period was sent. Both are on the core's `wait_clock`.
-        self._deadline = self._wait.started + period
+        self._deadline = self._wait.started + self._period
         self._sent = self._wait.started
         #: The first response fixes these for the whole call.
         self.key = self._remember = ""
@@ -155,7 +156,13 @@ class RunOnce:
                 if "calendar" in fields:
                     raise
         with needing_level(6, "run_once"):
-            return await self._call(Request("locks/check-run", fields), cancel)
+            body = await self._call(Request("locks/check-run", fields), cancel)
+        if "period" in fields and "refused" not in body:
+            elapsed, lead = self._core.wait_clock() - self._wait.started, min(30, self._period / 2)
+            if elapsed >= 1 and elapsed > (time.time() + lead) % self._period:
+                raise self._missed("", "the service has responded only in the next period, and is too old to check an "
+                                   "earlier one") from self._wait.outage
+        return body
 
     def _stamp(self) -> dict[str, str]:
         self._sent = self._core.wait_clock()
@@ -206,10 +213,9 @@ class RunOnce:
                 self._deadline = self._sent + time_left
         return None
 
-    def _missed(self, key: str) -> RunMissed:
+    def _missed(self, key: str, reason: str = "it could not start in time") -> RunMissed:
         outage = f"; last error: {self._wait.outage}" if self._wait.outage else ""
-        error = RunMissed(f"the run of {self._name!r}{key and f' for {key!r}'} was missed, because it could not start "
-                          f"in time{outage}")
+        error = RunMissed(f"the run of {self._name!r}{key and f' for {key!r}'} was missed, because {reason}{outage}")
         error.key = key
         return error
 
