@@ -48,6 +48,11 @@ std::string AuditedMethodOf(const engine::Request& request, std::string_view cal
   if (broken != nullptr && broken->token != 0) {
     return "BreakHolder";
   }
+  if (const auto* check =
+          command == nullptr ? nullptr : std::get_if<core::CheckRun>(&command->body);
+      check != nullptr && check->call.has_value()) {
+    return "CheckPeriod";
+  }
   const std::string_view name =
       std::visit([](const auto& any) { return core::NameOf(any); }, request);
   for (const auto& [irregular, method] : kIrregularMethods) {

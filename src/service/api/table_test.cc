@@ -32,7 +32,8 @@ void Fill(Message& message) {
     } else if (name == "lease_id" || (name == "session_id" && type.name() != "AcquireRequest")) {
       reflection.SetString(&message, &field, "00112233445566778899aabbccddeeff");
     } else if (name == "resource" || name == "request_id" || name == "reason" || name == "name" ||
-               name == "pool" || name == "agent" || name == "region" || name == "domain") {
+               name == "pool" || name == "agent" || name == "region" || name == "domain" ||
+               (name == "key" && type.name() == "ForgetRunRequest")) {
       reflection.SetString(&message, &field, "a");
     } else if (name == "spec" || (name == "limit" && field.message_type() != nullptr)) {
       Fill(*reflection.MutableMessage(&message, &field));
@@ -40,6 +41,9 @@ void Fill(Message& message) {
       Message& duration = *reflection.MutableMessage(&message, &field);
       duration.GetReflection()->SetInt64(&duration, field.message_type()->field(0), 60);
       reflection.SetString(&message, type.FindFieldByName("key"), "a");
+    } else if (name == "calendar") {
+      reflection.SetEnumValue(&message, &field, 1);
+      reflection.SetString(&message, type.FindFieldByName("time_zone"), "UTC");
     } else if (name == "regions" || name == "prices") {
       Fill(*reflection.AddMessage(&message, &field));
     } else if (name == "changes") {
