@@ -14,7 +14,7 @@ for (const name of ["SIGINT", "SIGTERM"]) process.once(name, () => stop.abort())
 const client = new Client();
 try {
   // The other machines wait meanwhile, so that one takes over if the holder fails or dies.
-  const options = { perMs: 86_400_000, ttlMs: 5000, signal: stop.signal };
+  const options = { per: "day", timeZone: "Europe/London", ttlMs: 5000, signal: stop.signal };
   const { ran } = await client.runOnce("jobs/daily-report", options, writeReport);
   console.log(ran ? "done" : "already done");
 } catch (error) {

@@ -42,7 +42,7 @@ function lockOptions(command) {
     waitMs: milliseconds(command.wait ?? 0),
     maxHoldMs: milliseconds(command.max_hold),
   };
-  return { ...leaseOptions(command), ...times };
+  return { ...leaseOptions(command), ...times, owner: command.owner, metadata: command.metadata };
 }
 
 function shareOptions({ shared, limit, permits }) {
@@ -105,10 +105,10 @@ function checkAfterBlocking(handle, end) {
   return { held: handles.get(handle).isHeld() };
 }
 
-function runJob(handle, { token, signal }, key) {
+function runJob({ handle, return_on_stop }, { token, signal }, key) {
   return new Promise((resolve, reject) => {
     jobs.set(handle, { resolve, reject });
-    signal.addEventListener("abort", () => reject(signal.reason));
+    signal.addEventListener("abort", () => (return_on_stop ? resolve() : reject(signal.reason)));
     print({ event: "running", handle, key, token });
   });
 }
@@ -141,11 +141,14 @@ const operations = {
     const options = {
       ...lockOptions(command),
       waitMs: milliseconds(command.wait),
-      perMs: milliseconds(command.per),
+      ...(typeof command.per === "string"
+        ? { per: command.per }
+        : { perMs: milliseconds(command.per) }),
+      timeZone: command.time_zone,
       key: command.key,
       rememberMs: milliseconds(command.remember),
     };
-    const job = (lock, key) => runJob(command.handle, lock, key);
+    const job = (lock, key) => runJob(command, lock, key);
     const { ran, key } = await locker(command).runOnce(command.name, options, job);
     return { ran, key };
   },
@@ -161,6 +164,9 @@ const operations = {
   },
   check({ handle }) {
     return { held: handles.get(handle).isHeld() };
+  },
+  slot_fences({ handle, count }) {
+    return { fences: handles.get(handle).slotFences(count) };
   },
   async release({ handle }) {
     await handles.get(handle).release();

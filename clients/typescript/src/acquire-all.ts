@@ -1,12 +1,13 @@
 // Acquires several locks in an order that all clients share, which prevents deadlocks (rule C8).
 import { acquire, checkLockOptions } from "./acquire.js";
 import { checkOptionNames, checkType } from "./config.js";
-import { InvalidArgumentError } from "./errors.js";
-import type { LockLease, Origin } from "./grant.js";
+import { InvalidArgumentError, LostError } from "./errors.js";
+import type { LockLease, LockRequest, Origin } from "./grant.js";
 import { escapeName, inLockOrder } from "./names.js";
 import type { LockItem, LockOptions, ShareOptions } from "./options.js";
 import { readShare, SHARE_OPTIONS, strongerShare } from "./share.js";
 import type { Share } from "./types.js";
+import { Wait } from "./wait.js";
 import { onAbort } from "./waiting.js";
 
 function nameOf(item: LockItem): string {
@@ -54,10 +55,30 @@ export async function acquireAll(
   checkLockOptions(origin, options);
   options.signal?.throwIfAborted();
   const modes = readModes(names, options);
+  const wait = new Wait(origin.scope, options.waitMs ?? 0);
+  for (;;) {
+    try {
+      return await acquireInOrder(origin, { names, modes, options, hasWork, wait });
+    } catch (error) {
+      // If an outage has cost an earlier lock, the call begins again at the first.
+      const hasExpired = error instanceof LostError && error.reason === "EXPIRED";
+      if (!hasExpired || origin.scope.signal.aborted || !wait.outlasts(error.cause)) throw error;
+      options.signal?.throwIfAborted();
+    }
+  }
+}
+
+interface SetRequest extends Pick<LockRequest, "options" | "hasWork" | "wait"> {
+  names: readonly LockItem[];
+  modes: ReadonlyMap<string, Share | undefined>;
+}
+
+async function acquireInOrder(
+  origin: Origin,
+  { names, modes, options, hasWork, wait }: SetRequest,
+) {
   const sorted = inLockOrder(names, nameOf).map(nameOf);
   const { maxHoldMs, ...common } = options;
-  const { now } = origin.scope;
-  const end = now() + (options.waitMs ?? 0);
   const leases = new Map<string, LockLease>();
   // The loss of an earlier lock ends the wait for a later one.
   const controller = new AbortController();
@@ -66,9 +87,9 @@ export async function acquireAll(
   try {
     for (const name of sorted) {
       const key = escapeName(name);
-      const waitMs = Math.max(end - now(), 0);
+      const waitMs = Math.max(wait.leftMs, 0);
       const rest = { ...common, ...toOptions(modes.get(key)), signal: controller.signal, waitMs };
-      const lease = await acquire(origin, { name, options: rest, hasWork });
+      const lease = await acquire(origin, { name, options: rest, hasWork }, wait);
       leases.set(key, lease);
       listeners.push(onAbort([lease.signal], abort));
     }

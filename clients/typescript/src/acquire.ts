@@ -10,9 +10,10 @@ import {
 } from "./errors.js";
 import { cleanupOptions, Grant, LockLease, type LockRequest, type Origin } from "./grant.js";
 import type { LockOptions } from "./options.js";
-import { type CallOptions, isTransient, type Reply } from "./rpc.js";
+import type { CallOptions, Reply } from "./rpc.js";
 import { checkLeaseTimes, LEASE_OPTIONS } from "./session-lease.js";
 import { readShare, SHARE_OPTIONS } from "./share.js";
+import { RETRY_PAUSE_MAX_MS, Wait } from "./wait.js";
 import { backoffMs, type Signals, sleep, throwIfAborted, waitAtMost } from "./waiting.js";
 import { warnOfSelfWait } from "./warnings.js";
 import type * as wire from "./wire.js";
@@ -22,7 +23,8 @@ const LOCK_OPTIONS = [...EXCLUSIVE_OPTIONS, ...SHARE_OPTIONS];
 
 // This is the default of a namespace's `wait_max`.
 const LONGEST_WAIT_MS = 3_600_000;
-const RETRY_PAUSE_MAX_MS = 2000;
+// The service's refusal at a job's deadline needs this long to arrive, and saves a cancellation.
+const DEADLINE_GRACE_MS = 1000;
 const PERMANENT_REFUSALS = ["FENCING_REQUIRED", "SESSION_ENDED", "ALREADY_HELD", "ALREADY_WAITING"];
 // These causes show that somebody has ended a request or its lease on purpose.
 const DELIBERATE_CAUSES = ["CANCELLED", "BROKEN", "REVOKING"];
@@ -51,10 +53,11 @@ export function checkLockOptions({ session }: Origin, options: LockOptions): voi
   }
 }
 
-/** Returns a lease that is held and being renewed. */
+/** Returns a lease that is held and being renewed. A call with other requests passes its wait. */
 export function acquire(
   origin: Origin,
-  { name, value, options, hasWork }: Omit<LockRequest, "share" | "turn">,
+  { name, value, options, hasWork }: Omit<LockRequest, "share" | "turn" | "wait">,
+  callWait?: Wait,
 ): Promise<LockLease> {
   checkType("name", name, "string");
   checkLockOptions(origin, options);
@@ -62,9 +65,10 @@ export function acquire(
   const { waitMs = 0 } = options;
   if (waitMs > 0) warnOfSelfWait(origin, name, share !== undefined);
   const turn = origin.session?.queue?.enter(name, waitMs > 0, share !== undefined);
-  const request = { name, value, options, hasWork, share, turn };
+  const wait = callWait ?? new Wait(origin.scope, waitMs);
+  const request = { name, value, options, hasWork, share, turn, wait };
   const lease =
-    waitMs === Infinity
+    waitMs === Infinity || wait.deadline < wait.end
       ? acquireEventually(origin, request)
       : acquireWithin(origin, request, waitMs);
   if (turn !== undefined) lease.then(turn.recordGrant, turn.leave);
@@ -87,9 +91,11 @@ async function acquireWithin(origin: Origin, request: LockRequest, waitMs: numbe
     try {
       return await acquireOnce(origin, request, leftMs);
     } catch (error) {
-      if (now() + REQUEUE_PAUSE_MS >= end || !hasLostItsPlace(origin, error)) throw error;
+      if (now() + REQUEUE_PAUSE_MS >= end) throw error;
+      if (hasLostItsPlace(origin, error)) await sleep(REQUEUE_PAUSE_MS, { signals });
+      else if (request.wait.outlasts(error)) await request.wait.pause(request.options.signal);
+      else throw error;
     }
-    await sleep(REQUEUE_PAUSE_MS, { signals });
   }
 }
 
@@ -109,20 +115,19 @@ function hasLostItsPlace({ session }: Origin, error: unknown): boolean {
 async function acquireEventually(origin: Origin, request: LockRequest): Promise<LockLease> {
   const signals = [request.options.signal, origin.scope.signal];
   let waitMs = LONGEST_WAIT_MS;
-  for (let failures = 0; ;) {
+  for (const { wait } = request; ;) {
     try {
-      return await acquireWithin(origin, request, waitMs);
+      return await acquireWithin(origin, request, Math.min(waitMs, Math.max(wait.leftMs, 1)));
     } catch (error) {
       throwIfAborted(signals);
+      if (wait.leftMs <= 0) throw error;
       const refusal = error instanceof RefusedError ? error : undefined;
       if (refusal?.reason === "CANCELLED" && request.value === undefined) throw error;
       const allowedMs = longestWaitOf(error);
       if (allowedMs < waitMs) {
         waitMs = allowedMs;
-      } else if (refusal?.code === "WAIT_TIMEOUT") {
-        failures = 0;
-      } else if (refusal ? !PERMANENT_REFUSALS.includes(refusal.code) : isTransient(error)) {
-        await sleep(backoffMs(++failures, RETRY_PAUSE_MAX_MS), { signals });
+      } else if (refusal ? !PERMANENT_REFUSALS.includes(refusal.code) : wait.outlasts(error)) {
+        if (refusal?.code !== "WAIT_TIMEOUT") await wait.pause(request.options.signal);
       } else {
         throw error;
       }
@@ -140,7 +145,10 @@ function longestWaitOf(error: unknown): number {
 async function acquireOnce(origin: Origin, request: LockRequest, waitMs: number) {
   const { scope, session } = origin;
   const signals = [request.options.signal, scope.signal];
-  const deadline = scope.now() + waitMs + scope.rpc.config.timeoutMs;
+  const deadline = Math.min(
+    scope.now() + waitMs + scope.rpc.config.timeoutMs,
+    request.wait.deadline + DEADLINE_GRACE_MS,
+  );
   const { share } = request;
   // Shared claims do not conflict, unless a request without a wait needs the other's permits.
   const mayOverlap = share !== undefined && waitMs > 0;
@@ -230,8 +238,9 @@ class Acquisition {
         waitMs: this.#waitMs,
         deadline: () => deadline,
         onFailure: (error) => (this.#mayHaveArrived ||= error instanceof UnknownOutcomeError),
+        onOutage: (error) => this.#request.wait.recordOutage(this.#request.name, error),
       };
-      let reply = await this.#send(options);
+      let reply = await this.#send(this.#waitMs > 0 ? this.#shortenWait(options) : options);
       // A delayed earlier attempt can take this one's place in the queue. The next takes it back.
       while (reply.body.refused?.code === "SUPERSEDED") {
         this.#mayHaveArrived = true;
@@ -244,6 +253,16 @@ class Acquisition {
       else this.#finish();
       throw error;
     }
+  }
+
+  /** Takes the time without a connection off the wait. Once written, the request cannot change. */
+  #shortenWait(options: CallOptions): CallOptions {
+    let end: number | undefined;
+    const amend = (sentAt: number, isRepeated: boolean) => {
+      end ??= sentAt + this.#waitMs;
+      if (!isRepeated) this.#message.wait = formatDuration(Math.max(end - sentAt, 1));
+    };
+    return { ...options, amend };
   }
 
   #send(options: CallOptions): Promise<Reply<wire.AcquireResponse>> {

@@ -34,13 +34,15 @@ export function parseObject(text: string): object | undefined {
 
 /** Returns the error for a problem. `status` decides if a proxy has responded without one. */
 export function toError(problem: wire.Problem, status: number, endpoint: string): HoldfastError {
-  const message = problem.detail ?? `the HTTP status is ${status}, without a Holdfast error`;
+  const message =
+    problem.detail ?? `the HTTP status is ${status}, and the response is not from Holdfast`;
   const located = `${endpoint}: ${message}`;
   switch (problem.reason ?? status) {
     case "INVALID_ARGUMENT":
       return new InvalidArgumentError(problem.field ?? "", problem.limit ?? "", message);
     case "UNAUTHENTICATED":
     case 401:
+    case 407:
       return new UnauthenticatedError(located);
     case "PERMISSION_DENIED":
     case 403:

@@ -122,15 +122,39 @@ export class UnsupportedError extends HoldfastError {
   }
 }
 
-/** Throws the error, and explains it if the service lacks the route or the level of a feature. */
-export function explainSupport(feature: string, error: unknown): never {
+/** Returns whether another attempt, perhaps at another endpoint, could succeed. */
+export function isTransient(error: unknown): boolean {
+  return error instanceof UnavailableError || error instanceof UnknownOutcomeError;
+}
+
+/** Returns whether the service lacks the route or the feature level for a request. */
+export function isUnsupported(error: unknown): error is HoldfastError {
   const isUnknownRoute = error instanceof NotFoundError && error.field === "path";
-  if (!isUnknownRoute && !(error instanceof UnsupportedError)) throw error;
-  const needs = "needs feature level 6, and servers and agents newer than 0.2.0";
+  return isUnknownRoute || error instanceof UnsupportedError;
+}
+
+/** Throws the error, and explains it if the service lacks a feature. */
+export function explainSupport(feature: string, error: unknown, level: 6 | 7 = 6): never {
+  if (!isUnsupported(error)) throw error;
+  const release = { 6: "0.2.0", 7: "0.3.0" }[level];
+  const needs = `needs feature level ${level}, and servers and agents newer than ${release}`;
   throw new UnsupportedError(`${feature} ${needs}: ${error.message}`);
 }
 
-/** The job of `runOnce` has succeeded, but the service may not know that. `cause` says why. */
+/** It is too late to start the job of `runOnce`. `cause` is the last outage, if there was one. */
+export class RunMissedError extends RefusedError {
+  /** The key of the period, unless the service has never responded. */
+  readonly key: string | undefined;
+
+  constructor(name: string, key: string | undefined, options?: ErrorOptions) {
+    const problem = `the job "${name}" has missed its run${key === undefined ? "" : ` for ${key}`}`;
+    const outage = options?.cause === undefined ? "" : `: ${messageOf(options.cause)}`;
+    super("RUN_MISSED", problem + outage, {}, options);
+    this.key = key;
+  }
+}
+
+/** The job of `runOnce` has returned, but its record failed or it had been told to stop. */
 export class RunNotRecordedError extends HoldfastError {
   /** The key of the run. */
   readonly key: string;
@@ -138,7 +162,7 @@ export class RunNotRecordedError extends HoldfastError {
   readonly result: unknown;
 
   constructor(name: string, key: string, result: unknown, options: ErrorOptions) {
-    const problem = `the job "${name}" has succeeded for ${key}, but could not be recorded`;
+    const problem = `the job "${name}" has returned for ${key}, but could not be recorded`;
     super("NOT_RECORDED", `${problem}, so it may run again: ${messageOf(options.cause)}`, options);
     this.key = key;
     this.result = result;

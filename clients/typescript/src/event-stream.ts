@@ -2,9 +2,10 @@
 import { clockMs } from "./clock.js";
 import { parseObject } from "./convert.js";
 import { describeFailure, type Endpoint, parseEndpoints } from "./endpoints.js";
-import { HoldfastError, UnauthenticatedError, UnavailableError } from "./errors.js";
+import { HoldfastError, isTransient, UnauthenticatedError, UnavailableError } from "./errors.js";
+import { readProblem } from "./responses.js";
 import { type Rejection, RetryInPlace, toRejection } from "./retries.js";
-import { isTransient, type Rpc } from "./rpc.js";
+import type { Rpc } from "./rpc.js";
 import type { Scope } from "./scope.js";
 import { EventParser, type ServerSentEvent } from "./sse.js";
 import { checkResponseSize, type Stream, type StreamResponse } from "./transport.js";
@@ -176,6 +177,8 @@ class StreamConnection {
     const chunks = response.body[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
     for (;;) {
       const chunk = await this.#within(chunks.next(), SILENCE_MAX_MS);
+      // Each of Holdfast's streams begins with an event.
+      if (chunk.done === true && !this.delivered) return this.#endingOf("", 200, response);
       if (chunk.done === true) throw new Error("the stream has ended");
       for (const event of parser.push(chunk.value)) {
         throwIfAborted(this.#signals);
@@ -187,7 +190,7 @@ class StreamConnection {
   }
 
   #endingOf(text: string, status: number, { headers }: StreamResponse): Ending {
-    const problem: Problem = parseObject(text) ?? {};
+    const problem = readProblem(parseObject(text));
     return { ...toRejection(problem, { status, headers }, this.#endpoint), problem };
   }
 

@@ -10,6 +10,7 @@ import type { CallOptions, Reply } from "./rpc.js";
 import type { Scope } from "./scope.js";
 import type { SessionLease } from "./session-lease.js";
 import type { Share } from "./types.js";
+import type { Wait } from "./wait.js";
 import type * as wire from "./wire.js";
 
 /** Where a lock is requested: directly on a client, or on one of its sessions. */
@@ -27,6 +28,7 @@ export interface LockRequest {
   hasWork: boolean;
   /** Is undefined for an exclusive request. */
   share: Share | undefined;
+  wait: Wait;
   /** The call's place among the others of a session that queues locally. */
   turn?: Turn | undefined;
 }

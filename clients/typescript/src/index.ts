@@ -8,6 +8,7 @@ export {
   NotFoundError,
   PermissionDeniedError,
   RefusedError,
+  RunMissedError,
   RunNotRecordedError,
   UnauthenticatedError,
   UnavailableError,

@@ -70,11 +70,12 @@ export abstract class Locker {
 
   /**
    * Runs `job` under a lock, unless it has already succeeded in this period or for this key. It has
-   * succeeded when it has returned while the lock was held. Other callers wait meanwhile, and one of
-   * them takes over if it fails.
+   * succeeded when it has returned before its signal has aborted. Other callers wait meanwhile, and
+   * one of them takes over if it fails. A call belongs to the period in which it began.
    *
-   * @throws RunNotRecordedError if the job has succeeded, but may run again.
-   * @throws UnsupportedError if the service is too old or below feature level 6.
+   * @throws RunMissedError if it has become too late to start the job for that period.
+   * @throws RunNotRecordedError if the job has returned, but may run again.
+   * @throws UnsupportedError if the service is too old, or below feature level 6 (7 with `per`).
    */
   runOnce<Result>(name: string, options: RunOnceOptions, job: Job<Result>): Promise<Run<Result>> {
     return runOnce(this.#origin, name, options, job);

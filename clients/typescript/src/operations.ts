@@ -9,6 +9,7 @@ interface Messages {
   "locks/cancel": [wire.CancelRequest, wire.CancelResponse];
   "locks/describe": [wire.DescribeRequest, wire.DescribeResponse];
   "locks/check-run": [wire.CheckRunRequest, wire.CheckRunResponse];
+  "locks/check-period": [wire.CheckPeriodRequest, wire.CheckRunResponse];
   "locks/record-run": [wire.RecordRunRequest, wire.RecordRunResponse];
   "sessions/open": [wire.OpenSessionRequest, wire.OpenSessionResponse];
   "sessions/keep-alive": [wire.KeepAliveRequest, wire.KeepAliveResponse];
@@ -32,23 +33,34 @@ interface Traits {
   effect: "none" | "writes" | "leases" | "spends";
   /** Requests wait only for those of their own lane, so that nothing else delays a renewal. */
   lane: "request" | "renewal" | "unlimited";
+  /** A response from Holdfast has one of these fields with this type, and unrelated JSON has none. */
+  outcome: readonly [type: string, ...fields: string[]];
 }
 
+const GRANT = ["object", "granted", "refused"] as const;
+const RELEASE = ["boolean", "released"] as const;
+const CHECK = ["object", "done", "due", "refused", "missed"] as const;
+
 export const OPERATIONS: Readonly<Record<Operation, Traits>> = {
-  "locks/acquire": { effect: "leases", lane: "request" },
-  "locks/acquire-shared": { effect: "leases", lane: "request" },
-  "locks/renew": { effect: "leases", lane: "renewal" },
-  "locks/release": { effect: "writes", lane: "request" },
-  "locks/cancel": { effect: "writes", lane: "request" },
-  "locks/describe": { effect: "none", lane: "request" },
-  "locks/check-run": { effect: "none", lane: "request" },
-  "locks/record-run": { effect: "writes", lane: "request" },
-  "sessions/open": { effect: "leases", lane: "request" },
-  "sessions/keep-alive": { effect: "leases", lane: "unlimited" },
-  "sessions/close": { effect: "writes", lane: "request" },
-  "elections/campaign": { effect: "leases", lane: "request" },
-  "elections/proclaim": { effect: "writes", lane: "request" },
-  "elections/resign": { effect: "writes", lane: "request" },
-  "elections/leader": { effect: "none", lane: "request" },
-  allow: { effect: "spends", lane: "request" },
+  "locks/acquire": { effect: "leases", lane: "request", outcome: GRANT },
+  "locks/acquire-shared": { effect: "leases", lane: "request", outcome: GRANT },
+  "locks/renew": {
+    effect: "leases",
+    lane: "renewal",
+    outcome: ["object", "renewed", "not_renewed"],
+  },
+  "locks/release": { effect: "writes", lane: "request", outcome: RELEASE },
+  "locks/cancel": { effect: "writes", lane: "request", outcome: ["string", "outcome"] },
+  "locks/describe": { effect: "none", lane: "request", outcome: ["number", "queue_length"] },
+  "locks/check-run": { effect: "none", lane: "request", outcome: CHECK },
+  "locks/check-period": { effect: "none", lane: "request", outcome: CHECK },
+  "locks/record-run": { effect: "writes", lane: "request", outcome: ["boolean", "recorded"] },
+  "sessions/open": { effect: "leases", lane: "request", outcome: ["object", "opened", "refused"] },
+  "sessions/keep-alive": { effect: "leases", lane: "unlimited", outcome: ["boolean", "alive"] },
+  "sessions/close": { effect: "writes", lane: "request", outcome: ["boolean", "closed"] },
+  "elections/campaign": { effect: "leases", lane: "request", outcome: GRANT },
+  "elections/proclaim": { effect: "writes", lane: "request", outcome: ["boolean", "proclaimed"] },
+  "elections/resign": { effect: "writes", lane: "request", outcome: RELEASE },
+  "elections/leader": { effect: "none", lane: "request", outcome: ["boolean", "vacant"] },
+  allow: { effect: "spends", lane: "request", outcome: ["boolean", "allowed"] },
 };

@@ -104,8 +104,8 @@ export interface SessionOptions extends LeaseOptions {
 /** What locks, jobs and campaigns have in common. Jobs and campaigns are always exclusive. */
 export interface ExclusiveLockOptions extends LeaseOptions {
   /**
-   * How long to wait in the queue. The default of 0 tries once. `Infinity` waits until the lock is
-   * granted or `signal` aborts, also through outages.
+   * How long to wait, in the queue and through outages. The default of 0 tries once. `Infinity`
+   * waits until the lock is granted or `signal` aborts.
    */
   waitMs?: number | undefined;
   /** Up to 16 entries that others see with the holder. */
@@ -138,15 +138,22 @@ export interface LockOptions extends ExclusiveLockOptions, ShareOptions {}
  */
 export type LockItem = string | ({ name: string } & ShareOptions);
 
-/** Set either `perMs`, or both `key` and `rememberMs`. */
+/** Set either `per` and `timeZone`, or `perMs`, or `key` and `rememberMs`. */
 export interface RunOnceOptions extends ExclusiveLockOptions {
+  /** A period of the calendar, which needs feature level 7. A week begins on Monday. */
+  per?: "day" | "week" | "month" | undefined;
+  /** The time zone of `per`, as an IANA name such as `Europe/London`. */
+  timeZone?: string | undefined;
   /** The length of a period, in whole seconds. The server's clock decides when a period begins. */
   perMs?: number | undefined;
   /** Names the run, such as a date or a migration. */
   key?: string | undefined;
   /** How long after its success the run of `key` counts as done. */
   rememberMs?: number | undefined;
-  /** How long to wait while the job runs elsewhere. The default is `Infinity`. */
+  /**
+   * How long to wait while the job runs elsewhere or the service is away. The default is `Infinity`.
+   * With a period, the wait also ends when the run is missed.
+   */
   waitMs?: number | undefined;
 }
 

@@ -1,7 +1,6 @@
 // Lets rate limit calls fail at once while the service is silent, and notices when it is back
 // (rule C29). A call's tolerance is the time for which it waits for one endpoint.
-import { UnavailableError } from "./errors.js";
-import { isTransient } from "./rpc.js";
+import { isTransient, UnavailableError } from "./errors.js";
 import type { Scope } from "./scope.js";
 import { sleep } from "./waiting.js";
 

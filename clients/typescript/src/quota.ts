@@ -2,10 +2,17 @@
 import { checkDuration, checkOptionNames, checkType } from "./config.js";
 import { formatDuration } from "./convert.js";
 import { decideWithoutService, toDecision } from "./decisions.js";
-import { InvalidArgumentError, UnavailableError, UnsupportedError } from "./errors.js";
+import {
+  type HoldfastError,
+  InvalidArgumentError,
+  isTransient,
+  UnauthenticatedError,
+  UnavailableError,
+  UnsupportedError,
+} from "./errors.js";
 import type { AllowAllOptions, AllowOptions, Price } from "./options.js";
 import { OutageDetector } from "./outages.js";
-import { type CallOptions, isTransient } from "./rpc.js";
+import type { CallOptions } from "./rpc.js";
 import type { Scope } from "./scope.js";
 import type { Decision } from "./types.js";
 import { throwIfAborted } from "./waiting.js";
@@ -103,9 +110,17 @@ export class Quota {
   async #send(request: wire.AllowRequest, options: CallOptions): Promise<Decision> {
     const { rpc } = this.#scope;
     const namespace = this.#sendsNamespace ? rpc.config.namespace : undefined;
+    // The attempt with a new token may meet an outage, which must not admit a refused caller.
+    let denial: HoldfastError | undefined;
+    const onFailure = (error: HoldfastError) => {
+      if (error instanceof UnauthenticatedError) denial = error;
+    };
     try {
-      return toDecision(await rpc.call("allow", { ...request, namespace }, options));
+      const reply = await rpc.call("allow", { ...request, namespace }, { ...options, onFailure });
+      if (denial !== undefined && reply.status === 503) throw denial;
+      return toDecision(reply);
     } catch (error) {
+      if (denial !== undefined && isTransient(error)) throw denial;
       // An earlier release rejects a field that it does not know, and spends nothing.
       const rejected = error instanceof InvalidArgumentError && error.field === "body";
       const unknown = rejected ? /unknown field: (\w+)/.exec(error.message)?.[1] : undefined;

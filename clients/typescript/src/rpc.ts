@@ -7,12 +7,13 @@ import { describeFailure, type Endpoint, Failover, orderEndpoints } from "./endp
 import {
   type HoldfastError,
   InvalidArgumentError,
+  isTransient,
   UnauthenticatedError,
   UnavailableError,
   UnknownOutcomeError,
 } from "./errors.js";
-import { escapeName } from "./names.js";
 import { type Operation, OPERATIONS, type RequestOf, type ResponseOf } from "./operations.js";
+import { isDecision, isForeign, readProblem, type Subject } from "./responses.js";
 import {
   callBackoffMs,
   type Rejection,
@@ -37,7 +38,6 @@ import {
   waitInTurns,
   type WaitOptions,
 } from "./waiting.js";
-import type { Problem } from "./wire.js";
 
 export interface CallOptions extends WaitOptions {
   /** Returns the time after which no attempt starts. The default is the client's timeout. */
@@ -55,6 +55,10 @@ export interface CallOptions extends WaitOptions {
    * may have had an effect.
    */
   onFailure?: (error: HoldfastError) => void;
+  /** Is called after each attempt that has failed because the service was away. */
+  onOutage?: (error: HoldfastError) => void;
+  /** May change the request before each attempt. `isRepeated` says that one has been written. */
+  amend?: (sentAt: number, isRepeated: boolean) => void;
 }
 
 export interface Reply<Body> {
@@ -76,16 +80,12 @@ interface Failure extends Rejection {
 
 type Outcome = Reply<object> | Failure;
 
-/** The fields that a response repeats from its request. */
-interface Subject {
-  resource?: string;
-  request_id?: string;
-}
-
 interface Call {
   operation: Operation;
   subject: Subject;
+  request: object;
   json: string;
+  wasWritten?: boolean | undefined;
   options: CallOptions;
   deadline: () => number;
   attemptTimeoutMs: number;
@@ -99,11 +99,6 @@ const BODY_BYTES_MAX = 64 << 10;
 const CONCURRENT_REQUESTS_MAX = 64;
 // A waiter that is sent again this often reaches a new leader within the default `detach_grace`.
 const RESEND_INTERVAL_MS = 5000;
-
-/** Returns whether another attempt, perhaps at another endpoint, could succeed. */
-export function isTransient(error: unknown): boolean {
-  return error instanceof UnavailableError || error instanceof UnknownOutcomeError;
-}
 
 export class Rpc {
   readonly config: Config;
@@ -156,7 +151,9 @@ export class Rpc {
         error = outcome.error;
         if (outcome.stayMs === undefined) failures++;
         mayHaveEffect ||= error instanceof UnknownOutcomeError && effect !== "none";
+        call.wasWritten ||= outcome.written;
         options.onFailure?.(error);
+        if (isTransient(error)) options.onOutage?.(error);
         const tokenMayChange =
           error instanceof UnauthenticatedError && this.config.tokens.invalidate();
         if (tokenMayChange && mayRefreshToken) {
@@ -215,6 +212,7 @@ export class Rpc {
     return {
       operation,
       subject: ("acquire" in request ? request.acquire : request) as Subject,
+      request,
       json,
       options,
       attemptTimeoutMs,
@@ -309,11 +307,12 @@ export class Rpc {
         error,
       });
     const isLongPoll = (options.waitMs ?? 0) > 0;
+    options.amend?.(sentAt, call.wasWritten === true);
     const request: HttpRequest = {
       endpoint,
       path: `/v1/${operation}`,
       headers,
-      body: call.json,
+      body: options.amend ? JSON.stringify(call.request) : call.json,
       isRenewal: OPERATIONS[operation].lane !== "request",
       waitsFor: isLongPoll ? call.subject.resource : undefined,
     };
@@ -325,13 +324,14 @@ export class Rpc {
         ? this.#awaitWithResends(call, request, exchange)
         : this.#awaitResponse(call, endpoint, exchange));
       const body = parseObject(response.text);
-      if (body !== undefined && isForeign(call.subject, body)) {
+      const isDecided = body !== undefined && isDecision(operation, response.status, body);
+      if (isDecided && isForeign(call.subject, body)) {
         exchange.discardConnection();
         throw new Error("the response belongs to another request");
       }
       this.recordRouting(response.headers);
-      const problem: Problem = body ?? {};
-      if (body !== undefined && isDecision(operation, response.status, problem)) {
+      const problem = readProblem(body);
+      if (isDecided) {
         if (response.status === 503 && retryHereOf(problem, response.headers) === undefined) {
           this.recordFailure(endpoint);
         }
@@ -455,20 +455,6 @@ function awaitExchange(
       return waitAtMost(exchange.response, limitMs - firstMs, options);
     },
   );
-}
-
-/** An absent or empty field is no mismatch, since not every server and response has it. */
-function isForeign(request: Subject, { request_id: id, resource }: Subject): boolean {
-  if (typeof id === "string" && id !== "" && id !== request.request_id) return true;
-  const hasName = typeof resource === "string" && resource !== "";
-  if (!hasName || resource === request.resource) return false;
-  return escapeName(resource) !== escapeName(request.resource ?? "");
-}
-
-/** A rate limit refusal is the only decision that has an error status. */
-function isDecision(operation: Operation, status: number, problem: Problem): boolean {
-  const refusable = operation === "allow" && (status === 429 || status === 503);
-  return status === 200 || (refusable && problem.reason !== undefined);
 }
 
 function finalError(operation: string, last: HoldfastError | undefined, mayHaveEffect: boolean) {

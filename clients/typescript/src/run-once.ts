@@ -2,25 +2,31 @@
 import { types } from "node:util";
 
 import { acquire, checkLockOptions, EXCLUSIVE_OPTIONS } from "./acquire.js";
-import { checkDuration, checkOptionNames, checkType } from "./config.js";
-import { formatDuration, toRefusedError } from "./convert.js";
+import { checkOptionNames, checkType } from "./config.js";
+import { formatDuration, parseDuration, toRefusedError } from "./convert.js";
 import {
   explainSupport,
   InvalidArgumentError,
+  isTransient,
+  isUnsupported,
   RefusedError,
+  RunMissedError,
   RunNotRecordedError,
 } from "./errors.js";
 import type { LockLease, Origin } from "./grant.js";
 import { type Lock, runWork, toLock } from "./lock.js";
-import type { RunOnceOptions } from "./options.js";
+import { warnAtExit } from "./log.js";
+import type { ExclusiveLockOptions, RunOnceOptions } from "./options.js";
+import type { CallOptions, Reply } from "./rpc.js";
+import { readSchedule, type Schedule, SCHEDULE_OPTIONS } from "./schedule.js";
 import type { Run } from "./types.js";
-import type { Signals } from "./waiting.js";
+import { Wait } from "./wait.js";
 import type * as wire from "./wire.js";
 
 /** A function that runs under a lock. `key` names its period, or is the caller's own key. */
 export type Job<Result> = (lock: Lock, key: string) => Result | PromiseLike<Result>;
 
-type Schedule = Pick<wire.CheckRunRequest, "period" | "key" | "remember">;
+type Due = Pick<wire.CheckRunResponseDue, "key" | "remember">;
 
 const RECORD_TIMEOUT_MS = 60_000;
 
@@ -31,86 +37,182 @@ export async function runOnce<Result>(
   job: Job<Result>,
 ): Promise<Run<Result>> {
   checkType("name", name, "string");
-  checkOptionNames(given, [...EXCLUSIVE_OPTIONS, "perMs", "key", "rememberMs"]);
+  checkOptionNames(given, [...EXCLUSIVE_OPTIONS, ...SCHEDULE_OPTIONS]);
   checkType("job", job, "function");
-  const { perMs, key, rememberMs, waitMs = Infinity, ...rest } = given;
+  const { per, timeZone, perMs, key, rememberMs, waitMs = Infinity, ...rest } = given;
   const options = { ...rest, waitMs };
-  const schedule = toSchedule(perMs, key, rememberMs);
+  const schedule = readSchedule({ per, timeZone, perMs, key, rememberMs });
   checkLockOptions(origin, options);
-
-  const signals = [options.signal, origin.scope.signal];
-  const first = await checkRun(origin, name, schedule, signals);
-  if ("ran" in first) return first;
-  // With the first key, a wait into the next period still ends when the caller's own one is done.
-  const checkAgain = (until: Signals) =>
-    checkRun(origin, name, { ...schedule, key: first.key }, until);
-
-  let lease: LockLease;
-  try {
-    lease = await acquire(origin, { name, options, hasWork: true });
-  } catch (error) {
-    const last = error instanceof RefusedError ? await checkAgain(signals) : undefined;
-    if (last === undefined || !("ran" in last)) throw error;
-    return last;
-  }
-
-  let outcome: Run<Result> | RunNotRecordedError | undefined;
-  const work = async () => {
-    const second = await checkAgain([lease.signal]);
-    outcome = "ran" in second ? second : await runJob(lease, second, job);
-    return outcome;
-  };
-  const result = await runWork([lease], options.signal, work).catch((error: unknown) => {
-    // A loss after the end of the job does not change what has become of it.
-    if (outcome === undefined) throw error;
-    return outcome;
-  });
-  if (result instanceof RunNotRecordedError) throw result;
-  return result;
+  return await new RunCall(origin, name, options, job).run(schedule);
 }
 
-function toSchedule(perMs?: number, key?: string, rememberMs?: number): Schedule {
-  if (perMs !== undefined && key === undefined && rememberMs === undefined) {
-    if (checkDuration("perMs", perMs, 1000) % 1000 === 0) return { period: formatDuration(perMs) };
-    throw new InvalidArgumentError("perMs", "a multiple of 1000", `perMs is ${perMs}`);
+/** One call of `runOnce`, which keeps the key of its first check however long it waits. */
+class RunCall<Result> {
+  readonly #origin: Origin;
+  readonly #name: string;
+  readonly #options: ExclusiveLockOptions;
+  readonly #job: Job<Result>;
+  readonly #wait: Wait;
+  #due: Due = {};
+
+  constructor(origin: Origin, name: string, options: ExclusiveLockOptions, job: Job<Result>) {
+    this.#origin = origin;
+    this.#name = name;
+    this.#options = options;
+    this.#job = job;
+    this.#wait = new Wait(origin.scope, options.waitMs ?? 0);
   }
-  if (perMs === undefined && key !== undefined && rememberMs !== undefined) {
-    checkType("key", key, "string");
-    return { key, remember: formatDuration(checkDuration("rememberMs", rememberMs, 1000)) };
+
+  async run(schedule: Schedule): Promise<Run<Result>> {
+    this.#wait.deadline = this.#wait.startedAt + schedule.lengthMs;
+    const { body } = await this.#checkFirst(schedule);
+    let run: Run<Result> | undefined = this.#readCheck(body);
+    this.#due = { key: body.due?.key, remember: body.due?.remember };
+    while (run === undefined) run = await this.#takeTurn();
+    return run;
   }
-  const limit = "either perMs, or both key and rememberMs";
-  throw new InvalidArgumentError("options", limit, "the options do not say when the job is due");
+
+  async #checkFirst({ request }: Schedule): Promise<Reply<wire.CheckRunResponse>> {
+    const { signal } = this.#options;
+    if (!("key" in request)) {
+      try {
+        const reply = await this.#check("locks/check-period", request, signal);
+        const timeLeft = reply.body.due?.time_left;
+        if (timeLeft !== undefined) this.#wait.deadline = reply.sentAt + parseDuration(timeLeft);
+        return reply;
+      } catch (error) {
+        if ("calendar" in request) explainSupport("a calendar period", error, 7);
+        if (!isUnsupported(error)) throw error;
+      }
+    }
+    return this.#check("locks/check-run", request, signal).catch((error: unknown) =>
+      explainSupport("runOnce", error),
+    );
+  }
+
+  async #checkAgain(signal: AbortSignal | undefined): Promise<Run<never> | undefined> {
+    return this.#readCheck((await this.#check("locks/check-run", this.#due, signal)).body);
+  }
+
+  /** Returns undefined if the lock has expired before the job could start, and the wait goes on. */
+  async #takeTurn(): Promise<Run<Result> | undefined> {
+    const { signal, waitMs } = this.#options;
+    const wait = this.#wait;
+    // The refusal of a call with a wait is WAIT_TIMEOUT, even if the first check has used it up.
+    const leftMs = waitMs === 0 ? 0 : Math.max(wait.end - this.#origin.scope.now(), 1);
+    const options = { ...this.#options, waitMs: leftMs };
+    let lease: LockLease;
+    try {
+      lease = await acquire(this.#origin, { name: this.#name, options, hasWork: true }, wait);
+    } catch (error) {
+      const isMissed = this.#isEndedByDeadline(error);
+      const done =
+        isMissed || error instanceof RefusedError ? await this.#checkAgain(signal) : undefined;
+      if (done !== undefined) return done;
+      throw isMissed ? this.#missed() : error;
+    }
+    return this.#runUnder(lease);
+  }
+
+  async #runUnder(lease: LockLease): Promise<Run<Result> | undefined> {
+    const { scope } = this.#origin;
+    const progress: { hasStarted?: true; outcome?: Run<Result> | RunNotRecordedError } = {};
+    const isLate = () => scope.now() >= this.#wait.deadline;
+    const work = async () => {
+      progress.outcome = await this.#checkAgain(lease.signal);
+      if (progress.outcome !== undefined) return;
+      if (isLate()) throw this.#missed();
+      lease.signal.throwIfAborted();
+      progress.hasStarted = true;
+      const subject = `the job "${this.#name}" was not recorded for ${this.#due.key ?? ""}`;
+      const cancelWarning = warnAtExit(
+        "HOLDFAST_NOT_RECORDED",
+        `${subject}, because the process has exited first`,
+      );
+      progress.outcome = await runJob(lease, this.#due, this.#job).finally(cancelWarning);
+    };
+    try {
+      await runWork([lease], this.#options.signal, work);
+    } catch (error) {
+      // A loss after the end of the job does not change what has become of it.
+      if (progress.outcome === undefined) {
+        if (progress.hasStarted || lease.loss?.reason !== "EXPIRED") throw error;
+        if (isLate()) throw this.#missed();
+        if (this.#wait.leftMs <= 0) throw error;
+      }
+    }
+    if (progress.outcome instanceof RunNotRecordedError) throw progress.outcome;
+    return progress.outcome;
+  }
+
+  /** Repeats a check for as long as the wait lasts, and at least for the client's timeout. */
+  async #check(
+    operation: "locks/check-period" | "locks/check-run",
+    fields: object,
+    signal: AbortSignal | undefined,
+  ): Promise<Reply<wire.CheckRunResponse>> {
+    const { scope } = this.#origin;
+    const { namespace, timeoutMs, attemptTimeoutMs } = scope.rpc.config;
+    const wait = this.#wait;
+    const end = Math.min(Math.max(wait.end, scope.now() + timeoutMs), wait.deadline);
+    // A success outranks a missed run, so a later check has one attempt even after the deadline.
+    const isLater = this.#due.key !== undefined && end === wait.deadline;
+    let limit = isLater ? Math.max(end, scope.now() + attemptTimeoutMs) : end;
+    const request: wire.CheckPeriodRequest = { namespace, resource: this.#name, ...fields };
+    const options: CallOptions = {
+      signals: [signal, scope.signal],
+      deadline: () => limit,
+      onOutage: (error) => {
+        limit = end;
+        wait.recordOutage(this.#name, error);
+      },
+    };
+    if (operation === "locks/check-period") {
+      options.amend = (sentAt) => (request.elapsed = formatDuration(sentAt - wait.startedAt));
+    }
+    for (;;) {
+      try {
+        return await scope.rpc.call(operation, request, options);
+      } catch (error) {
+        if (wait.outlasts(error)) await wait.pause(signal);
+        if (this.#isEndedByDeadline(error)) throw this.#missed();
+        if (!wait.outlasts(error)) throw error;
+      }
+    }
+  }
+
+  /** Returns the run that has succeeded, or undefined if the job is due. */
+  #readCheck({ done, due, missed, refused = {} }: wire.CheckRunResponse): Run<never> | undefined {
+    if (due !== undefined) return undefined;
+    if (missed !== undefined) throw this.#missed(missed.key);
+    if (done === undefined) throw toRefusedError(this.#name, refused);
+    return {
+      ran: false,
+      key: done.key ?? "",
+      result: undefined,
+      owner: done.owner ?? "",
+      token: Number(done.fencing_token ?? 0),
+      succeededAt: done.succeeded_at === undefined ? undefined : new Date(done.succeeded_at),
+    };
+  }
+
+  /** Returns whether the error has ended a wait that would have gone on without the deadline. */
+  #isEndedByDeadline(error: unknown): boolean {
+    const { deadline, end } = this.#wait;
+    const isOver = deadline < end && this.#origin.scope.now() >= deadline;
+    return isOver && (isTransient(error) || error instanceof RefusedError);
+  }
+
+  #missed(key = this.#due.key): RunMissedError {
+    const { outage } = this.#wait;
+    return new RunMissedError(this.#name, key, outage && { cause: outage });
+  }
 }
 
-/** Returns the run that has succeeded, or else what to record when the job has. */
-async function checkRun(
-  { scope: { rpc } }: Origin,
-  name: string,
-  schedule: Schedule,
-  signals: Signals,
-): Promise<Run<never> | wire.CheckRunResponseDue> {
-  const request = { namespace: rpc.config.namespace, resource: name, ...schedule };
-  const { body } = await rpc
-    .call("locks/check-run", request, { signals })
-    .catch((error: unknown) => explainSupport("runOnce", error));
-  const { done, due, refused = {} } = body;
-  if (due !== undefined) return { key: due.key, remember: due.remember };
-  if (done === undefined) throw toRefusedError(name, refused);
-  return {
-    ran: false,
-    key: done.key ?? "",
-    result: undefined,
-    owner: done.owner ?? "",
-    token: Number(done.fencing_token ?? 0),
-    succeededAt: done.succeeded_at === undefined ? undefined : new Date(done.succeeded_at),
-  };
-}
-
-/** Throws if the job has failed, and returns an error if only its record has. */
-async function runJob<Result>(lease: LockLease, due: wire.CheckRunResponseDue, job: Job<Result>) {
+/** Throws if the job has failed, and returns an error if it has returned but has no record. */
+async function runJob<Result>(lease: LockLease, due: Due, job: Job<Result>) {
   const { name, token, owner, origin } = lease.grant;
   const { key = "" } = due;
-  lease.signal.throwIfAborted();
   const result = await job(toLock(lease), key);
   if (types.isGeneratorObject(result)) {
     const problem = "the job has returned a generator, so it has not run";
@@ -119,6 +221,8 @@ async function runJob<Result>(lease: LockLease, due: wire.CheckRunResponseDue, j
   lease.check();
   const end = origin.scope.now() + RECORD_TIMEOUT_MS;
   try {
+    // A job that was told to stop may have returned without finishing.
+    lease.signal.throwIfAborted();
     const deadline = () => (lease.isHeld() ? end : -Infinity);
     const { recorded, refused, cause } = await lease.grant.recordRun(due, { deadline });
     if (refused !== undefined) throw toRefusedError(name, refused);

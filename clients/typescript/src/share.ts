@@ -14,6 +14,12 @@ function isCount(value: number, most: number): boolean {
   return Number.isInteger(value) && value >= 1 && value <= most;
 }
 
+/** Checks a number of permits or slots. */
+export function checkLimit(field: string, value: number): void {
+  if (isCount(value, LIMIT_MAX)) return;
+  throw new InvalidArgumentError(field, `1 to ${LIMIT_MAX}`, `${field} is ${inspect(value)}`);
+}
+
 /** Checks the options, and returns undefined if they ask for an exclusive lock. */
 export function readShare({ shared, limit, permits }: ShareOptions): Share | undefined {
   if (shared !== undefined) checkType("shared", shared, "boolean");
@@ -21,9 +27,7 @@ export function readShare({ shared, limit, permits }: ShareOptions): Share | und
     if (permits === undefined) return shared === true ? { limit, permits: 1 } : undefined;
     throw new InvalidArgumentError("permits", "no value without a limit", "permits needs a limit");
   }
-  if (!isCount(limit, LIMIT_MAX)) {
-    throw new InvalidArgumentError("limit", `1 to ${LIMIT_MAX}`, `limit is ${inspect(limit)}`);
-  }
+  checkLimit("limit", limit);
   if (permits !== undefined && !isCount(permits, limit)) {
     const problem = `permits is ${inspect(permits)}, and the limit is ${limit}`;
     throw new InvalidArgumentError("permits", "1 to the limit", problem);

@@ -128,7 +128,7 @@ export type WatchEvent =
 
 /** The result of `runOnce`. If `ran` is false, the job had already succeeded. */
 export type Run<Result> = ({ ran: true; result: Result } | { ran: false; result: undefined }) & {
-  /** The caller's key, or the period in a form such as `2027-01-31T12:00:00Z/PT3600S`. */
+  /** The caller's key, or the period in a form such as `2027-01-31` or `2027-01-31T12:00:00Z/PT3600S`. */
   key: string;
   /** The owner of the lock under which the job succeeded. */
   owner: string;

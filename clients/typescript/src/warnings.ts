@@ -1,11 +1,8 @@
 // Warns of two mistakes that would otherwise look like a lock that is busy forever.
 import type { LockLease, Origin } from "./grant.js";
 import type { Lease } from "./lease.js";
+import { warn } from "./log.js";
 import { bytesOf } from "./names.js";
-
-function warn(code: string, message: string): void {
-  process.emitWarning(message, { type: "HoldfastWarning", code });
-}
 
 /** An async function with a unique name, which runs one piece of work at a time. */
 type Frame = <Result>(work: () => Result | PromiseLike<Result>) => Promise<Result>;

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { grant, hang, MockServer, problem, runProgram, temporaryPath } from "./support.js";
+import {
+  DESCRIBED,
+  grant,
+  hang,
+  MockServer,
+  problem,
+  runProgram,
+  temporaryPath,
+} from "./support.js";
 
 test("closing a session releases its idle locks, and stops the work under others", async (t) => {
   const server = await MockServer.start(t);
@@ -63,7 +71,7 @@ test("a cancelled acquire is withdrawn before the process exits", async (t) => {
   server.on("locks/acquire", hang, grant());
   server.on("locks/cancel", () => ({ outcome: "STILL_GRANTED" }));
   server.on("locks/describe", ({ reply }) => {
-    void server.received("locks/acquire").then(() => reply({}));
+    void server.received("locks/acquire").then(() => reply(DESCRIBED));
   });
   const statements = `
     const controller = new AbortController();

@@ -5,7 +5,8 @@ import { test } from "node:test";
 
 import { createCertificate, type Handler, MockServer, temporaryPath, until } from "./support.js";
 
-const ALLOWED = '{"allowed":true}';
+// This responds to both `allow` and `describe`.
+const ALLOWED = '{"allowed":true,"queue_length":0}';
 
 const response = (headers = "") =>
   `HTTP/1.1 200 OK\r\n${headers}content-length: ${ALLOWED.length}\r\n\r\n${ALLOWED}`;
@@ -18,7 +19,7 @@ test("a body may end with its connection, and have any characters", async (t) =>
   const server = await MockServer.start(t);
   const name = "é😀".repeat(30_000);
   server.on("locks/describe", ({ socket }) => {
-    socket.end(`HTTP/1.0 200 OK\r\n\r\n${JSON.stringify({ name })}`);
+    socket.end(`HTTP/1.0 200 OK\r\n\r\n${JSON.stringify({ name, queue_length: 0 })}`);
   });
   assert.equal((await server.client().describe("é")).name, name);
   assert.equal(server.requests[0]?.body.resource, "é");
@@ -45,7 +46,7 @@ test("a surplus response that TLS has buffered does not answer the next request"
   const server = await MockServer.start(t, undefined, caFile);
   // The first response fills a TLS record exactly, so Node delivers the second one separately.
   const padding = "x".repeat((16 << 10) - response("x: \r\n").length);
-  const genuine = () => ({ resource: "a" });
+  const genuine = () => ({ resource: "a", queue_length: 0 });
   server.on("locks/describe", raw(response(`x: ${padding}\r\n`) + response()), genuine);
   const client = server.client({ tls: { caFile } });
   await client.describe("a");

@@ -9,13 +9,22 @@ import { resolveConfig } from "../src/config.js";
 import { Failover, orderEndpoints, parseEndpoints } from "../src/endpoints.js";
 import type { ClientOptions } from "../src/index.js";
 import { callBackoffMs, retryHereOf, RetryInPlace } from "../src/retries.js";
-import { type Handler, MockServer, problem, skipSeconds, temporaryPath, until } from "./support.js";
+import {
+  DESCRIBED,
+  type Handler,
+  MockServer,
+  problem,
+  PROBLEM,
+  skipSeconds,
+  temporaryPath,
+  until,
+} from "./support.js";
 
-const described: Handler = () => ({ resource: "a" });
+const described: Handler = () => DESCRIBED;
 
 function advise(status: number, reason: string, value = "1"): Handler {
   const headers = { "holdfast-retry-here": value, "retry-after": "3600" };
-  return ({ reply }) => reply({ reason }, status, headers);
+  return ({ reply }) => reply({ ...PROBLEM, reason }, status, headers);
 }
 
 /** Starts two servers, and a client that begins at the first. */
@@ -96,8 +105,8 @@ test("only a successful renewal with time to spare returns to the first endpoint
   const endpoints = [first.address, second.address];
   const { rpc } = createScope({ endpoints, endpointOrder: "listed" }, {});
   t.after(() => rpc.transport.close());
-  first.on("locks/renew", advise(503, "UNAVAILABLE", "5000"), () => ({}));
-  second.on("locks/renew", () => ({}));
+  first.on("locks/renew", advise(503, "UNAVAILABLE", "5000"), () => ({ renewed: {} }));
+  second.on("locks/renew", () => ({ renewed: {} }));
   rpc.recordFailure(rpc.failover.first);
   const renewAfterAnHour = async (leftMs: number) => {
     skipSeconds(3600);
@@ -225,7 +234,7 @@ test("a renewal pauses by its TTL, and for at most a quarter of the time left", 
   const now = rpc.now();
   Object.assign(rpc, { now: () => now });
   const refusal = problem(503, "UNAVAILABLE", { retry_after: "3600s" });
-  server.on("locks/renew", refusal, () => ({}));
+  server.on("locks/renew", refusal, () => ({ renewed: {} }));
   const options = { persistent: true, renewalTtlMs: 600_000, deadline: () => now + 99 };
   await rpc.call("locks/renew", { resource: "a" }, options);
   assert.ok(hasPaused(25));

@@ -11,6 +11,7 @@ import {
   hang,
   MockServer,
   problem,
+  PROBLEM,
   runProgram,
   skipSeconds,
 } from "./support.js";
@@ -49,7 +50,14 @@ test("only the options that are used are sent, and invalid ones send nothing", a
 test("the times of a refusal are exact", async (t) => {
   const server = await MockServer.start(t);
   const same = { reason: "EMPTY", used: 4.5, window: 60 };
-  const body = { ...same, retry_after_ms: 100, capacity: 5, remaining: 0.5, reset_after_ms: 1250 };
+  const body = {
+    ...PROBLEM,
+    ...same,
+    retry_after_ms: 100,
+    capacity: 5,
+    remaining: 0.5,
+    reset_after_ms: 1250,
+  };
   server.on("allow", ({ reply }) => reply(body, 429, { "retry-after": "1" }));
   assert.deepEqual(await server.client().allow("api"), {
     ...{ allowed: false, counted: true, waitedMs: 0, results: [], headers: { "Retry-After": "1" } },

@@ -7,12 +7,14 @@ import { describeFailure, parseEndpoints } from "../src/endpoints.js";
 import * as holdfast from "../src/index.js";
 import { Semaphore } from "../src/waiting.js";
 import {
+  DESCRIBED,
   disconnect,
   grant,
   type Handler,
   hang,
   MockServer,
   problem,
+  PROBLEM,
   skipSeconds,
   temporaryPath,
   until,
@@ -132,7 +134,7 @@ test("a redirect is not followed, and failing hooks do no harm", async (t) => {
 test("a busy client moves to the leader, and remembers the home region", async (t) => {
   const [standby, leader] = [await MockServer.start(t), await MockServer.start(t)];
   const headers = { "holdfast-leader": leader.address, "holdfast-home": "shop@eu" };
-  standby.on("locks/describe", ({ reply }) => reply({}, 200, headers));
+  standby.on("locks/describe", ({ reply }) => reply(DESCRIBED, 200, headers));
   const client = standby.client({ endpoints: [standby.address, leader.address] });
   await client.describe("a");
   await client.describe("a");
@@ -155,7 +157,7 @@ test("a waiter leaves a frozen server long before its wait ends", async (t) => {
 
 test("a rate limit refusal is a result", async (t) => {
   const server = await MockServer.start(t);
-  const body = { reason: "EMPTY", retry_after: "2.5s" };
+  const body = { ...PROBLEM, reason: "EMPTY", retry_after: "2.5s" };
   server.on("allow", ({ reply }) => reply(body, 429, { ratelimit: '"rate";r=3;t=10' }));
   const decision = await server.client().allow("api", { key: "ann", cost: 4 });
   const { allowed, reason, retryAfterMs, remaining } = decision;
@@ -196,7 +198,9 @@ test("a take does not go to a pooled connection that the server has closed", asy
 test("the namespace is left out once an agent of an earlier release has rejected it", async (t) => {
   const server = await MockServer.start(t);
   const detail = "the body has an unknown field: namespace";
-  server.on("allow", problem(400, "INVALID_ARGUMENT", { field: "body", detail }), () => ({}));
+  server.on("allow", problem(400, "INVALID_ARGUMENT", { field: "body", detail }), () => ({
+    allowed: true,
+  }));
   const client = server.client({ namespace: "jobs" });
   await client.allow("api");
   await client.allow("api");
@@ -243,18 +247,18 @@ test("a failure retires the idle and the busy connections", async (t) => {
   const page: Handler = ({ response }) => void response.writeHead(502).end("<html>");
   for (const failure of [problem(503, "UNAVAILABLE"), page]) {
     server.requests.length = 0;
-    server.on("locks/describe", hang, hang, hang, failure, () => ({ resource: "a" }));
+    server.on("locks/describe", hang, hang, hang, failure, () => DESCRIBED);
     const calls = [];
     for (const nth of [1, 2, 3]) {
       calls.push(client.describe("a"));
       await server.received("locks/describe", nth);
     }
     const old = server.requests.map((request) => request.socket);
-    for (const idle of server.requests.slice(1)) idle.reply({ resource: "a" });
+    for (const idle of server.requests.slice(1)) idle.reply(DESCRIBED);
     await Promise.all(calls.slice(1));
     await client.describe("a");
     assert.ok(!old.includes((await server.received("locks/describe", 5)).socket));
-    server.requests[0]?.reply({ resource: "a" });
+    server.requests[0]?.reply(DESCRIBED);
     await calls[0];
     await until(() => old.every((socket) => socket.destroyed), "the end of the old connections");
   }

@@ -5,7 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import type { WatchEvent } from "../src/index.js";
 import { EventParser } from "../src/sse.js";
 import { LeaderFilter } from "../src/watch.js";
-import { type Handler, MockServer, problem, until } from "./support.js";
+import { type Handler, MockServer, PROBLEM, problem, until } from "./support.js";
 
 function event(type: string, data: object, id?: number): string {
   const idLine = id === undefined ? "" : `id: ${id}\n`;
@@ -85,7 +85,7 @@ test("a stream reconnects after 45 s of silence, and a comment breaks the silenc
 
 test("a stream moves to the region that an error names", async (t) => {
   const [local, home] = [await MockServer.start(t), await MockServer.start(t)];
-  const moved = { reason: "UNAVAILABLE", field: "endpoints", limit: home.address };
+  const moved = { ...PROBLEM, reason: "UNAVAILABLE", field: "endpoints", limit: home.address };
   local.on("locks/watch", sends(started(3), event("problem", moved)));
   home.on("locks/watch", sends(started(3), change("a", 4)));
   assert.deepEqual(await take(local.client().watch(""), 2), ["started", "a"]);

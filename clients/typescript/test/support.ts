@@ -35,8 +35,12 @@ export const hang: Handler = () => undefined;
 
 export const disconnect: Handler = ({ socket }) => void socket.destroy();
 
+export const PROBLEM = { type: "urn:problem-type:holdfast:scripted" };
+
+export const DESCRIBED = { resource: "a", queue_length: 0 };
+
 export function problem(status: number, reason: string, members: object = {}): Handler {
-  return ({ reply }) => reply({ reason, detail: "as scripted", ...members }, status);
+  return ({ reply }) => reply({ ...PROBLEM, reason, detail: "as scripted", ...members }, status);
 }
 
 export function grant(fields: object = {}): Handler {
@@ -51,7 +55,7 @@ const DEFAULT_HANDLERS: Record<string, Handler> = {
   "locks/renew": () => ({ renewed: { ttl: "600s", remaining: "600s" } }),
   "locks/release": () => ({ released: true }),
   "locks/cancel": () => ({ outcome: "WAITER_REMOVED" }),
-  "locks/describe": ({ body }) => ({ resource: body.resource }),
+  "locks/describe": ({ body }) => ({ ...DESCRIBED, resource: body.resource }),
   "elections/campaign": grant(),
   "elections/resign": () => ({ released: true }),
   "sessions/open": () => ({ opened: { session_id: "secret", ttl: "600s", remaining: "600s" } }),

@@ -22,7 +22,7 @@ README = (LIBRARY / "README.md").read_text("utf-8")
 NPM_SETTINGS = {"npm_config_audit": "false", "npm_config_fund": "false", "npm_config_prefer_offline": "true"}
 # The README's TypeScript blocks assume these names.
 DECLARATIONS = """
-import { applyFence, Client, fenceHeaders, isStaleFence, RefusedError } from "holdfast-client";
+import { applyFence, Client, fenceHeaders, isStaleFence, readFenced, RefusedError } from "holdfast-client";
 import { MemoryService } from "holdfast-client/testing";
 const client: Client = new MemoryService().client();
 declare const signal: AbortSignal;
@@ -46,6 +46,60 @@ assert.deepEqual([required.Client, holdfast.Client, required.MemoryService], [Cl
 for (const client of [new Client(), new MemoryService().client()]) {
   assert.ok(client instanceof Client);
   client.withLock("a", () => assert.rejects(client.acquire("a"), required.RefusedError)).then(() => console.log("ok"));
+}
+"""
+# Test doubles of release 0.3.0, which lack all later members.
+DOUBLES = """
+import type { Leadership, Lock } from "holdfast-client";
+const lock: Lock = {
+  name: "a", token: 1, fence: "1@a", shared: false, slot: undefined, slotFence: undefined, signal,
+  isHeld: () => true, check() {}, remainingMs: () => 1,
+};
+const leadership: Leadership = { ...lock, async proclaim() {} };
+const releasable = { async release() { return true; }, async [Symbol.asyncDispose]() {} };
+export const double: Pick<Client, "acquire" | "campaign" | "runOnce"> = {
+  acquire: async () => ({ ...lock, ...releasable }),
+  campaign: async () => ({ ...leadership, ...releasable }),
+  runOnce: async (_name, _options, job) => (
+    { ran: true, result: await job(lock, "k"), key: "k", owner: "", token: 1, succeededAt: undefined }),
+};
+"""
+# The conformance suite has the common mistakes. These are JavaScript's own, and those of calls that a driver lacks.
+BORDERLINE_CALLS = r"""
+const { MemoryService } = await import("holdfast-client/testing");
+const service = new MemoryService();
+service.setPool("api", { rate: 1000, perMs: 1000, burst: 1000 });
+const each = (values, call) => values.map((value) => [`${call} with ${JSON.stringify(value)}`, call, value]);
+const calls = [
+  ...each([null, "", 1, true, ["a"], {}, "\u0085", "\ud800", "😀".repeat(32), "😀".repeat(33)].flatMap((text) => [
+    { owner: text }, { metadata: { a: "", b: text } },
+  ]), (client, options) => client.withLock("a", options, () => 0)),
+  ...each([{ owner: 1 }, { metadata: { a: 1 } }, { metadata: null }, { value: "\udc00" }, { waitMs: 3_600_001 }],
+    async (client, options) => (await client.campaign("a", options)).release()),
+  ...each([{ owner: 1 }, { owner: "a\n" }, { ttlMs: 999 }, { ttlMs: 600_000 }, { ttlMs: 600_001 }],
+    async (client, options) => (await client.openSession(options)).close()),
+  ...each(["%e0%80%80", "%ed%a0%80", "%f4%90%80%80", "%c2%85", "a\ud800", "%41".repeat(1024), "%41".repeat(1025)],
+    (client, name) => client.withLock(name, ({ name, fence }) => [name, fence.split("@")[1]])),
+  ...each([["a\n", {}], ["a".repeat(1025), {}], ["", { exact: true }], ["", { afterIndex: "x" }]],
+    async (client, words) => { for await (const { type } of client.watch(...words)) return type; }),
+  ...each(["", "a\n"], (client, name) => client.observe(name).next()),
+  ...each(["", "Jobs", "-a", "a".repeat(64), "a.b.c", 1], (_, namespace, create) => create({ namespace }).leader("a")),
+  ...each(["UTC", "utc", "Europe/LONDON", "Asia/Kolkata", "BST", "+01:00", "Etc/GMT+5", "America/Port-au-Prince"],
+    async (client, timeZone) => (await client.runOnce(timeZone, { per: "month", timeZone }, () => 0)).ran),
+  ...each([
+    { key: 1 }, { key: 1.5 }, { key: null }, { key: "k".repeat(999) }, { cost: 2e12 }, { action: "TAKE" },
+    { action: "" }, { action: 1 }, { action: "check", waitMs: 1 }, { window: 60 }, { action: "refund", window: 0.5 },
+    { waitMs: 86_400_001 }, { pool: "API" }, { pool: "" }, { pool: "a//b" },
+  ], async (client, { pool = "api", ...options }) => (await client.allow(pool, { key: "k", ...options })).allowed),
+  ...each([256, 257], async (client, count) => (
+    await client.allowAll(Array(count).fill({ pool: "api", key: "many" }))).allowed),
+];
+for (const [label, call, value] of calls) {
+  const outcomes = [];
+  for (const create of [(options) => new Client(options), (options) => service.client(options)]) {
+    outcomes.push(JSON.stringify(await call(create(), value, create).catch(({ code, field }) => [code, field])));
+  }
+  if (outcomes[0] !== outcomes[1]) console.log(label, ...outcomes);
 }
 """
 
@@ -143,11 +197,11 @@ class Package(TestCase):
     def test_the_first_example_runs_from_git(self):
         self.run_first_example(workspace.install("from-git", blocks("sh")[1]))
 
-    def test_the_readme_has_correct_types_as_esm_and_as_commonjs(self):
+    def test_the_readme_and_released_doubles_have_correct_types_as_esm_and_as_commonjs(self):
         self.assertGreater(len(blocks("ts")), 5)
         functions = [f"export async function block{n}() {{\n{text}}}\n" for n, text in enumerate(blocks("ts"))]
         for name in "readme.mts", "readme.cts":
-            (workspace.project / name).write_text(DECLARATIONS + "".join(functions))
+            (workspace.project / name).write_text(DECLARATIONS + DOUBLES + "".join(functions))
         run(workspace.tools / ".bin" / "tsc", "--noEmit", "--strict", "--module", "node16", "--target", "es2022",
             "--lib", "es2022", "--typeRoots", workspace.tools / "@types", "--types", "node", "readme.mts", "readme.cts",
             cwd=workspace.project)
@@ -184,6 +238,12 @@ class Package(TestCase):
             with socket.socket() as probe:
                 return probe.connect_ex(("127.0.0.1", int(output.split(":")[1]))) != 0
         harness.wait_until(is_stopped, "the end of the forgotten server")
+
+    def test_the_in_memory_service_refuses_what_the_server_refuses(self):
+        self.service.json("feature-level", "7")
+        self.service.json("quota", "create", "api", "--mode", "central", "--per-key", "--rate", "1000/s",
+                          "--burst", "1000")
+        self.assertEqual(self.script(BORDERLINE_CALLS), "")
 
     def test_work_that_waits_only_for_its_signal_keeps_the_process_alive(self):
         output = self.script("""
@@ -246,7 +306,7 @@ class Package(TestCase):
 
 class Examples(TestCase):
     def test_the_cron_job_completes_once_although_two_holders_die(self):
-        self.service.json("feature-level", "6")
+        self.service.json("feature-level", "7")
         lock, job = "jobs/daily-report", ("cron.mjs",)
         for number, code in (signal.SIGINT, 1), (signal.SIGKILL, -signal.SIGKILL):
             holder = self.start(*job)
@@ -361,9 +421,15 @@ class Fencing(TestCase):
             const useSlot = (lock) => readFenced(pool, { ...lock, check() {} }, () => 0, { slot: true });
             const [former, other] = [await takeSlot(), await takeSlot()];
             await former.release();
-            await useSlot(await takeSlot());
+            const current = await takeSlot();
+            await useSlot(current);
             await useSlot(other);
             await assert.rejects(useSlot(former), isStaleFence);
+
+            await Promise.all([other.release(), current.release()]);
+            const { slotFences, check } = await client.acquire("gpus");
+            await readFenced(pool, slotFences(2).map((fence) => ({ fence, check })), () => 0);
+            for (const stale of [other, current]) await assert.rejects(useSlot(stale), isStaleFence);
             await pool.end();""", DATABASE_URL=self.database.url)
 
     def test_the_http_guard_rejects_an_old_holder(self):

@@ -2,9 +2,10 @@
 // there, so it needs no memory of request IDs.
 import type { Clock } from "../clock.js";
 import { formatDuration } from "../convert.js";
+import { fenceName, slotFenceNames } from "../names.js";
 import type { Share } from "../types.js";
 import type * as wire from "../wire.js";
-import { readDuration, readName, spell, type Spellings } from "./inputs.js";
+import { checkHolder, checkText, readDuration, readName, type Spellings } from "./inputs.js";
 import { allot, describePortion, fits, type Portion, sharingOf } from "./sharing.js";
 
 const DEFAULT_TTL = "30s";
@@ -100,6 +101,8 @@ export class Locks {
   acquire(given: Request, respond: Waiter["respond"]): wire.AcquireResponse | undefined {
     const { request, share } = given;
     const lock = this.find(request);
+    checkHolder(request, given.value === undefined ? "" : "acquire.");
+    checkText("value", given.value);
     const waitMs = readDuration("wait", request.wait);
     const { session_id: session } = request;
     const expiry =
@@ -144,8 +147,9 @@ export class Locks {
   }
 
   proclaim(request: wire.ProclaimRequest): wire.ProclaimResponse {
+    checkText("value", request.value);
     const { lock, hold, cause } = this.findHold(request);
-    if (hold === undefined) return { cause };
+    if (hold === undefined) return { proclaimed: false, cause };
     hold.value = request.value ?? "";
     this.#publish(lock, { kind: "PROCLAIMED", ...describeHold(hold) });
     return { proclaimed: true };
@@ -153,7 +157,7 @@ export class Locks {
 
   leader(target: Target): wire.LeaderResponse {
     const hold = this.find(target).holds.find(({ share }) => share === undefined);
-    return { index: this.index, ...(hold === undefined ? { vacant: true } : describeHold(hold)) };
+    return { index: this.index, vacant: hold === undefined, ...(hold && describeHold(hold)) };
   }
 
   describe(target: Target): wire.DescribeResponse {
@@ -184,6 +188,7 @@ export class Locks {
   }
 
   openSession(request: wire.OpenSessionRequest): wire.OpenSessionResponse {
+    checkText("owner", request.owner);
     const expiry = this.#createExpiry(request);
     const id = `session-${++this.#lastSession}`;
     const ttl = formatDuration(expiry.ttlMs);
@@ -193,7 +198,7 @@ export class Locks {
 
   keepAlive({ session_id }: wire.KeepAliveRequest): wire.KeepAliveResponse {
     const expiry = this.#sessions.get(session_id);
-    if (expiry === undefined) return { cause: "SESSION_EXPIRED" };
+    if (expiry === undefined) return { alive: false, cause: "SESSION_EXPIRED" };
     expiry.at = this.#now() + expiry.ttlMs;
     return { alive: true, remaining: formatDuration(expiry.ttlMs) };
   }
@@ -288,12 +293,12 @@ export class Locks {
     lock.holds.push(hold);
     this.#inUse.add(lock);
     this.#publish(lock, { kind: "GRANTED", cause, ...describeHold(hold) });
-    const slot = hold.slot === undefined ? undefined : spell(`${lock.resource}/${hold.slot}`);
+    const slot = hold.slot === undefined ? undefined : slotFenceNames(lock.resource)(hold.slot);
     const granted = {
       lease_id: token,
       fencing_token: token,
-      fence: `${hold.generation ?? token}@${lock.inFence}`,
-      slot_fence: slot && `${token}@${slot.inFence}`,
+      fence: `${hold.generation ?? token}@${fenceName(lock.resource)}`,
+      slot_fence: slot && `${token}@${slot}`,
       provisional,
       ...describePortion(hold),
       ...this.#promise(hold),

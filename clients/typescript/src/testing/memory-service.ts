@@ -46,8 +46,8 @@ export class MemoryService {
   }
 
   /**
-   * While the service is unavailable, new requests fail at once and nothing is renewed. Waiters keep
-   * their places until their waits end.
+   * While the service is unavailable, calls without a wait fail at once and nothing is renewed. The
+   * others go on until their waits end, and waiters keep their places.
    */
   setAvailable(available: boolean): void {
     checkType("available", available, "boolean");

@@ -5,10 +5,11 @@ import { Alarm } from "../alarm.js";
 import type { Clock } from "../clock.js";
 import { HoldfastError, InvalidArgumentError, UnavailableError } from "../errors.js";
 import type { Operation, RequestOf, ResponseOf } from "../operations.js";
+import { PROBLEM_TYPE } from "../responses.js";
 import { readShare } from "../share.js";
 import type { Exchange, HttpRequest, HttpResponse, Stream, Transport } from "../transport.js";
 import { allowExit, preventExit, setImmediate } from "../waiting.js";
-import { readName, readPrefix } from "./inputs.js";
+import { checkNamespace, readBody, readName, readPrefix } from "./inputs.js";
 import { Locks } from "./locks.js";
 import { Pools } from "./pools.js";
 import { Runs } from "./runs.js";
@@ -33,7 +34,7 @@ function toProblem(error: HoldfastError): HttpResponse {
   const { field = "", limit } = error instanceof InvalidArgumentError ? error : {};
   // The client appends the limit to the message again.
   const [detail] = error.message.split(` (${field} accepts `);
-  return toResponse({ reason: error.code, detail, field, limit }, 400);
+  return toResponse({ type: PROBLEM_TYPE, reason: error.code, detail, field, limit }, 400);
 }
 
 function createRoutes(locks: Locks, runs: Runs): Routes {
@@ -48,6 +49,7 @@ function createRoutes(locks: Locks, runs: Runs): Routes {
     "locks/cancel": (request) => locks.cancel(request),
     "locks/describe": (request) => locks.describe(request),
     "locks/check-run": (request) => runs.check(request),
+    "locks/check-period": (request) => runs.checkPeriod(request),
     "locks/record-run": (request) => runs.record(request),
     "sessions/open": (request) => locks.openSession(request),
     "sessions/keep-alive": (request) => locks.keepAlive(request),
@@ -106,6 +108,7 @@ export class MemoryTransport implements Transport {
     if (this.isDown) throw new Error(OUTAGE);
     const { pathname, searchParams } = new URL(path, "memory://service");
     const query = Object.fromEntries(searchParams);
+    checkNamespace(query.namespace);
     const feed = pathname.endsWith("/watch") ? this.#watch(query) : this.#observe(query);
     const body = new PassThrough();
     body.write(feed());
@@ -142,9 +145,10 @@ export class MemoryTransport implements Transport {
 
   #handle({ path, body = "" }: HttpRequest, respondLater: (message: object) => void) {
     const operation = path.replace("/v1/", "") as Operation;
-    const request = JSON.parse(body) as object;
     try {
       if (this.isDown) throw new UnavailableError(OUTAGE);
+      const request: { namespace?: string; acquire?: { namespace?: string } } = readBody(body);
+      checkNamespace((request.acquire ?? request).namespace);
       if (operation === "allow") return this.pools.allow(request);
       const message = this.#routes[operation](request, respondLater);
       return message && toResponse(message);
@@ -156,7 +160,10 @@ export class MemoryTransport implements Transport {
 
   #watch({ namespace, prefix = "", exact, after_index = "0" }: Record<string, string>): Feed {
     const { changes, index } = this.locks;
-    const wanted = exact === "true" ? readName(prefix).resource : readPrefix(prefix);
+    const wanted = exact === "true" ? readName(prefix, "prefix").resource : readPrefix(prefix);
+    if (!/^\d+$/.test(after_index)) {
+      throw new InvalidArgumentError("after_index", "a log position", "after_index is no number");
+    }
     const start = after_index === "0" ? index : after_index;
     const pending = [formatEvent("started", { started_at: start }, start)];
     let sent = Number(start) - 1;

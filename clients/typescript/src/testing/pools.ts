@@ -5,11 +5,16 @@ import type { Clock } from "../clock.js";
 import { checkDuration, checkOptionNames, checkType } from "../config.js";
 import { parseDuration } from "../convert.js";
 import { InvalidArgumentError, NotFoundError } from "../errors.js";
+import { escapeName } from "../names.js";
 import { WAIT_MAX_MS } from "../quota.js";
+import { PROBLEM_TYPE } from "../responses.js";
 import type { HttpResponse, ResponseHeaders } from "../transport.js";
 import type * as wire from "../wire.js";
 
 const ROUNDING_ERROR = 1e-9;
+const PRICES_MAX = 256;
+const COST_MAX = 1e12;
+const ACTIONS = ["take", "check", "charge", "refund", "reset"] as const;
 
 export interface PoolOptions {
   /** The tokens that a bucket gains in `perMs`. */
@@ -51,6 +56,7 @@ export class Pools {
 
   set(name: string, options: PoolOptions): void {
     checkType("name", name, "string");
+    checkPoolName(name);
     checkOptionNames(options, ["rate", "perMs", "burst"]);
     checkDuration("perMs", options.perMs, 1);
     for (const field of ["rate", "burst"] as const) {
@@ -64,8 +70,13 @@ export class Pools {
     const { namespace = "default", prices } = request;
     const waitMs = parseDuration(request.wait);
     if (waitMs > WAIT_MAX_MS) throw new InvalidArgumentError("wait", "0s to 24h", "it is too long");
+    if ((prices?.length ?? 0) > PRICES_MAX) {
+      throw new InvalidArgumentError("prices", `1 to ${PRICES_MAX} prices`, "too many prices");
+    }
     const at = this.#now();
-    const lines = (prices ?? [request]).map((price) => this.#toLine(namespace, price, at));
+    const lines = (prices ?? [request])
+      .map((price) => readPrice(price, waitMs))
+      .map((price) => this.#toLine(namespace, price, at));
     if (waitMs > 0 && new Set(lines.map(({ id }) => id)).size > 1) {
       const problem = "the prices of a request that waits have different keys";
       throw new InvalidArgumentError("wait", "one key", problem);
@@ -83,31 +94,54 @@ export class Pools {
     const results = prices && lines.map((line) => ({ pool: line.name, ...describe(line) }));
     const headers = formatHeaders(lines);
     if (!allowed) headers["retry-after"] = String(Math.ceil(binding.delayMs / 1000));
-    const outcome = allowed && { allowed, wait_ms: Math.ceil(turnMs) };
+    const outcome = allowed ? { allowed, wait_ms: Math.ceil(turnMs) } : { type: PROBLEM_TYPE };
     const text = JSON.stringify({ ...outcome, ...describe(binding), results });
     return { status: allowed ? 200 : 429, headers, text };
   }
 
-  #toLine(namespace: string, price: wire.AllowPrice, at: number): Line {
-    const { pool: name = "", key = "", cost = 1, action = "take" } = price;
+  #toLine(namespace: string, price: ReturnType<typeof readPrice>, at: number): Line {
+    const { name, key, cost, action } = price;
     const pool = this.#pools.get(name);
     if (pool === undefined) throw new NotFoundError(`there is no pool "${name}"; call setPool`);
     if (key === "") {
       const problem = `the pool ${name} is per key, but the request has no key`;
       throw new InvalidArgumentError("key", "at least one byte", problem);
     }
-    if (!["take", "check", "charge", "refund", "reset"].includes(action)) {
-      const limit = "take, check, charge, refund or reset";
-      throw new InvalidArgumentError("action", limit, `${action} is not an action`);
-    }
     const hash = () => `sha256:${createHash("sha256").update(key).digest("hex").slice(0, 32)}`;
-    const id = `${namespace} ${price.hash_key === true ? hash() : key}`;
+    const id = `${namespace} ${price.isHashed ? hash() : key}`;
     const bucket = pool.buckets.get(id) ?? { missing: 0, at };
     bucket.missing = Math.max(bucket.missing - ((at - bucket.at) * pool.rate) / pool.perMs, 0);
     bucket.at = at;
     pool.buckets.set(id, bucket);
     return { name, id, pool, bucket, cost, action, delayMs: 0 };
   }
+}
+
+function checkPoolName(name: string): void {
+  if (/^[^%]{1,255}$/.test(name) && escapeName(name) === name) return;
+  const limit = "1 to 255 lower-case letters, digits and . _ : - / (a letter or digit first)";
+  throw new InvalidArgumentError("pool", limit, "the pool name is not valid");
+}
+
+/** Checks what does not depend on the pool. A program without types can pass any value. */
+function readPrice(price: wire.AllowPrice, waitMs: number) {
+  const { pool: name = "", cost = 1, window } = price;
+  const { key = "", action: given = "" }: Partial<Record<"key" | "action", unknown>> = price;
+  const invalid = (field: string, limit: string) =>
+    new InvalidArgumentError(field, limit, `the ${field} is not valid`);
+  const spelled = typeof given === "string" ? given.toLowerCase() || "take" : undefined;
+  const action = ACTIONS.find((one) => one === spelled);
+  if (action === undefined) throw invalid("action", ACTIONS.join(", "));
+  if (typeof key !== "string" && !(Number.isInteger(key) && Math.abs(Number(key)) < 2 ** 64)) {
+    throw invalid("key", "a string, or an integer of at most 64 bits");
+  }
+  checkPoolName(name);
+  if (cost > COST_MAX) throw invalid("cost", "0 to 10^12");
+  if (waitMs > 0 && action !== "take") throw invalid("wait", "a value only with the action take");
+  if (window !== undefined && !(action === "refund" && Number.isInteger(window))) {
+    throw invalid("window", "an integer, and only with the action refund");
+  }
+  return { name, key: String(key), cost, action, isHashed: price.hash_key === true };
 }
 
 function timeToGainMs({ rate, perMs }: Pool, tokens: number): number {
