@@ -72,7 +72,7 @@ class RunCall<Result> {
     return run;
   }
 
-  async #checkFirst({ request }: Schedule): Promise<Reply<wire.CheckRunResponse>> {
+  async #checkFirst({ request, lengthMs }: Schedule): Promise<Reply<wire.CheckRunResponse>> {
     const { signal } = this.#options;
     if (!("key" in request)) {
       try {
@@ -85,9 +85,20 @@ class RunCall<Result> {
         if (!isUnsupported(error)) throw error;
       }
     }
-    return this.#check("locks/check-run", request, signal).catch((error: unknown) =>
+    const reply = await this.#check("locks/check-run", request, signal).catch((error: unknown) =>
       explainSupport("runOnce", error),
     );
+    if ("period" in request && reply.body.refused === undefined) {
+      const elapsedMs = this.#origin.scope.now() - this.#wait.startedAt;
+      const leadMs = Math.min(30_000, lengthMs / 2);
+      if (elapsedMs >= 1000 && elapsedMs > (Date.now() + leadMs) % lengthMs) {
+        const problem =
+          "the service has responded only in the next period, and is too old to check an earlier one";
+        const cause = new Error(problem, { cause: this.#wait.outage });
+        throw new RunMissedError(this.#name, undefined, { cause });
+      }
+    }
+    return reply;
   }
 
   async #checkAgain(signal: AbortSignal | undefined): Promise<Run<never> | undefined> {

@@ -156,6 +156,21 @@ test("an older service gets the period only in the first check", async (t) => {
   );
 });
 
+test("a late response of an older service counts only within the period", async (t) => {
+  const { server, client } = await start(t);
+  let intoPeriod = 599;
+  t.mock.method(Date, "now", () => (3600 * 500_000 - 30 + intoPeriod) * 1000);
+  const run = () => client.runOnce("a", HOURLY, mustNotRun);
+  const done = () => ({ done: { key: "k" } });
+  server.on("locks/check-period", noRoute);
+  for (const response of [due("next"), done]) {
+    server.on("locks/check-run", after(600, response));
+    await assert.rejects(run(), { code: "RUN_MISSED", key: undefined, message: /too old/ });
+  }
+  intoPeriod = 900;
+  assert.equal((await run()).ran, false);
+});
+
 test("a run is missed after its deadline, unless it is done", async (t) => {
   const { server, client } = await start(t);
   t.mock.method(process, "emitWarning", () => undefined);

@@ -4,6 +4,7 @@ can name. The suite itself reaches the service directly, and never through the f
 import contextlib
 import datetime
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -276,6 +277,15 @@ class OlderServer(OneServer):
 
     def count(self, verb):
         return self.links.count if verb == "unknown" else super().count(verb)
+
+    def fault_choose_period(self, ends_in: int) -> None:
+        """Finds a period that ends soon, for steps with `per = "chosen"`, since Go's wall clock cannot be shifted.
+        The period is so long that no call reaches its start deadline, and it begins 30 s early."""
+        self.period, self.period_end = next((period, end) for end in itertools.count(int(time.time()) + 1 + ends_in)
+                                            for period in range(600, 86400) if (end + 30) % period == 0)
+
+    def fault_await_next_period(self) -> None:
+        self.advance(self.period_end + 0.1 - time.time())
 
 
 class FewDescriptors(OneServer):
