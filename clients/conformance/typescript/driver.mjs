@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 
 const library = createRequire(resolve(process.env.CONFORMANCE_LIBRARY, "package.json"));
-const { Client, clockMs, LostError } = library("holdfast-client");
+const { Client, clockMs, LostError, slotFences } = library("holdfast-client");
 const { MemoryService } = library("holdfast-client/testing");
 
 const service = process.env.CONFORMANCE_MEMORY === "1" ? new MemoryService() : undefined;
@@ -166,7 +166,7 @@ const operations = {
     return { held: handles.get(handle).isHeld() };
   },
   slot_fences({ handle, count }) {
-    return { fences: handles.get(handle).slotFences(count) };
+    return { fences: slotFences(handles.get(handle), count) };
   },
   async release({ handle }) {
     await handles.get(handle).release();

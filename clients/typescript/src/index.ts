@@ -17,6 +17,7 @@ export {
 } from "./errors.js";
 export { applyFence, fenceHeaders, isStaleFence, readFenced, slotFenceHeaders } from "./fencing.js";
 export type { FenceOptions, PostgresConnection, SlotOptions } from "./fencing.js";
+export { slotFences } from "./lock.js";
 export type { Held, Leadership, Lock, LockSet, Releasable } from "./lock.js";
 export type { Locker, Work } from "./locker.js";
 export type * from "./options.js";

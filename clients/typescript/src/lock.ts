@@ -2,7 +2,7 @@
 // What the caller gets for a lease. Every member still works after destructuring.
 import { checkType } from "./config.js";
 import { InvalidArgumentError, LostError } from "./errors.js";
-import type { Grant, LockLease } from "./grant.js";
+import type { LockLease } from "./grant.js";
 import { checkOnRead, type Lease } from "./lease.js";
 import { slotFenceNames } from "./names.js";
 import type { LockItem, RequestOptions } from "./options.js";
@@ -39,14 +39,6 @@ export interface Lock extends Held {
   readonly slot: number | undefined;
   /** The holder's own token and its slot, such as `42@gpus/3`, for a guard of that slot. */
   readonly slotFence: string | undefined;
-  /**
-   * Returns the fences of the slots 0 to `count - 1` with this holder's token. An exclusive holder
-   * presents them to guards of slots before it works. Every lock from the library has this function.
-   * It is optional only so that your own objects of this type need not have it.
-   *
-   * @throws InvalidArgumentError for a shared lock, or a count that is not from 1 to 1,000,000.
-   */
-  readonly slotFences?: (count: number) => string[];
 }
 
 export interface Leadership extends Lock {
@@ -79,7 +71,6 @@ export function toLock(lease: LockLease): Lock {
     shared,
     slot,
     slotFence,
-    slotFences: (count) => slotFencesOf(lease.grant, count),
     get signal() {
       return lease.signal;
     },
@@ -89,12 +80,18 @@ export function toLock(lease: LockLease): Lock {
   };
 }
 
-function slotFencesOf({ requestedName, token, shared }: Grant, count: number): string[] {
+/**
+ * Returns the fences of the slots 0 to `count - 1` with this holder's token. An exclusive holder
+ * presents them to guards of slots before it works.
+ *
+ * @throws InvalidArgumentError for a shared lock, or a count that is not from 1 to 1,000,000.
+ */
+export function slotFences({ name, token, shared }: Lock, count: number): string[] {
   checkLimit("count", count);
   if (shared) {
     throw new InvalidArgumentError("shared", "false", "only an exclusive holder has every slot");
   }
-  const nameOf = slotFenceNames(requestedName);
+  const nameOf = slotFenceNames(name);
   return Array.from({ length: count }, (_, slot) => `${token}@${nameOf(slot)}`);
 }
 

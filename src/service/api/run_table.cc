@@ -207,8 +207,7 @@ constinit const RespCall kCheckRunCall{"HOLDFAST.CHECKRUN",
                                        "name [PERIOD ms] [KEY key] [REMEMBER ms] [NAMESPACE ns]", 1,
                                        Plain<ReadRespCheckRun>};
 constinit const RespCall kCheckPeriodCall{
-    "HOLDFAST.CHECKPERIOD",
-    "name PERIOD ms|DAY zone|WEEK zone|MONTH zone [ELAPSED ms] [NAMESPACE ns]", 1,
+    "HOLDFAST.CHECKPERIOD", "name [PERIOD ms] [DAY|WEEK|MONTH zone] [ELAPSED ms] [NAMESPACE ns]", 1,
     Plain<ReadRespCheckPeriod>};
 constinit const RespCall kRecordRunCall{"HOLDFAST.RECORDRUN",
                                         "name lease_id key remember_ms [NAMESPACE ns]", 4,

@@ -22,7 +22,7 @@ README = (LIBRARY / "README.md").read_text("utf-8")
 NPM_SETTINGS = {"npm_config_audit": "false", "npm_config_fund": "false", "npm_config_prefer_offline": "true"}
 # The README's TypeScript blocks assume these names.
 DECLARATIONS = """
-import { applyFence, Client, fenceHeaders, isStaleFence, readFenced, RefusedError } from "holdfast-client";
+import { applyFence, Client, fenceHeaders, isStaleFence, readFenced, RefusedError, slotFences } from "holdfast-client";
 import { MemoryService } from "holdfast-client/testing";
 const client: Client = new MemoryService().client();
 declare const signal: AbortSignal;
@@ -33,7 +33,7 @@ declare function schedule(signal: AbortSignal): Promise<void>;
 PRELUDE = """
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { applyFence, Client, fenceHeaders, isStaleFence, readFenced } from "holdfast-client";
+import { applyFence, Client, fenceHeaders, isStaleFence, readFenced, slotFences } from "holdfast-client";
 const client = new Client();
 """
 # This program mixes `import` and `require`, which must not give it two copies of the library.
@@ -427,8 +427,8 @@ class Fencing(TestCase):
             await assert.rejects(useSlot(former), isStaleFence);
 
             await Promise.all([other.release(), current.release()]);
-            const { slotFences, check } = await client.acquire("gpus");
-            await readFenced(pool, slotFences(2).map((fence) => ({ fence, check })), () => 0);
+            const pause = await client.acquire("gpus");
+            await readFenced(pool, slotFences(pause, 2).map((fence) => ({ fence, check: pause.check })), () => 0);
             for (const stale of [other, current]) await assert.rejects(useSlot(stale), isStaleFence);
             await pool.end();""", DATABASE_URL=self.database.url)
 

@@ -22,7 +22,7 @@ from lib import resp
 RESP_CODES = {"NOAUTH": "UNAUTHENTICATED", "WRONGPASS": "UNAUTHENTICATED", "NOPERM": "PERMISSION_DENIED",
               "INVALIDARG": "INVALID_ARGUMENT", "NOTFOUND": "NOT_FOUND", "UNSUPPORTED": "FAILED_PRECONDITION"}
 RESP_OPTIONS = {"namespace": "NAMESPACE", "owner": "OWNER", "prefix": "PREFIX", "request_id": "REQUEST", "ttl": "TTL",
-                "key": "KEY", "remember": "REMEMBER"}
+                "key": "KEY", "remember": "REMEMBER", "period": "PERIOD"}
 RESP_PLACEHOLDERS = {"name": "resource", "text": "reason", "v": "value", "remember_ms": "remember"}
 # RESP has commands for these two streams, although they are in no table.
 RESP_FEEDS = {"Watch": ("HOLDFAST.WATCH", ""), "Observe": ("HOLDFAST.OBSERVE", "name")}
@@ -193,7 +193,7 @@ class Resp:
     def call(self, method, request):
         """The usage text of the command names the arguments that it needs."""
         fields = {**request.get("acquire", {}), **request}
-        for duration in fields.keys() & {"ttl", "remember"}:
+        for duration in fields.keys() & {"ttl", "remember", "period"}:
             fields[duration] = int(fields[duration].removesuffix("s")) * 1000
         words = [word if word.isupper() else fields.pop(RESP_PLACEHOLDERS.get(word, word))
                  for word in re.split(r"[\[,]", method.usage)[0].split()]
