@@ -10,7 +10,7 @@ holdfast_module(cli
           cluster_commands.cc cluster_folders.cc cluster_setup_commands.cc sharing_output.cc key_plan.cc key_plan_file.cc
           quota_plan_commands.cc quota_usage_command.cc usage_output.cc backup_download.cc
           identity_commands.cc identity_profile.cc replace_ca_command.cc cluster_changes.cc cluster_init.cc
-          bootstrap_command.cc cluster_status.cc region_changes.cc region_identities.cc run_commands.cc
+          bootstrap_command.cc cluster_status.cc region_changes.cc region_identities.cc run_commands.cc holding_output.cc
   DEPS agent_daemon auth base client cluster_bootstrap cluster_setup cmdline codec connect console core csv demo
        demo_console demo_locks demo_quota demo_regions engine exec guard journal limits membership net process quota_sim
        replication server storage supervisor tls verify
