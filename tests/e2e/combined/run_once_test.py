@@ -2,7 +2,12 @@
 
 import json
 import os
+import pathlib
+import re
 import signal
+import subprocess
+
+import yaml
 
 from lib import ageing
 from lib import agents
@@ -160,6 +165,23 @@ class OneServer(Case):
             "FORGOTTEN", "wrong prices"), "the reason is audited")
         server.restart()
         self.assert_runs(server, *MONTHLY)
+
+    def test_the_crontab_and_the_cronjob_of_the_guide_share_one_run(self):
+        server, profile = self.server(), pathlib.Path(self.path("profile"))
+        profile.mkdir()
+        for name, text in (("endpoints", server.address), ("tls", "off"), ("token", "x" * 24)):
+            (profile / name).write_text(text)
+        guide = pathlib.Path(harness.REPOSITORY, "docs/guides/run-once.md").read_text("utf-8")
+        blocks = dict(re.findall(r"```(crontab|yaml)\n(.*?)```", guide.replace("/opt/reports/send", "pwd"), re.S))
+        self.assertNotIn("%", blocks["crontab"], "cron would turn it into a newline")
+        pod = yaml.safe_load(blocks["yaml"])["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+        env = {"PATH": f"{os.path.dirname(harness.BINARY)}:/usr/bin", "HOLDFAST_PROFILE": str(profile)}
+        line = blocks["crontab"].splitlines()[-1].split(maxsplit=5)[-1]
+        outputs = [subprocess.run(words, env=env, capture_output=True, text=True, check=True).stdout
+                   for words in (["sh", "-c", line], pod["containers"][0]["command"])]
+        # Both run only if the day has ended between them.
+        self.assertEqual(sum(map(bool, outputs)), len(server.json("runs", "list")["runs"]))
+        self.assertTrue(outputs[0])
 
     def test_a_maximum_hold_stops_the_job_and_frees_the_lock(self):
         server = self.server()
