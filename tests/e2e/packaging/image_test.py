@@ -35,7 +35,6 @@ class Archive(harness.TestCase):
 
     def test_it_has_no_privileged_files_and_only_public_roots(self):
         self.assertEqual(output_of("find", IMAGE.root, "-type", "f", "-perm", "/6022"), "")
-        self.assertTrue((IMAGE.root / "usr/share/zoneinfo/Europe/London").is_file())
         roots = (IMAGE.root / "etc/ssl/certs/ca-certificates.crt").read_text().count("BEGIN CERTIFICATE")
         self.assertEqual(roots, len(os.listdir("/usr/share/ca-certificates/mozilla")))
 
@@ -62,6 +61,7 @@ class Running(harness.TestCase):
         for program in PROGRAMS:
             self.assertIn(VERSION, server.output(program, "--version"))
         self.assertIn("<script", server.output("wget", "-qO-", "http://127.0.0.1:7420/ui"))
+        server.output("holdfast", "lock", "job", "--once-per", "day", "--time-zone", "Asia/Tokyo", "--", "true")
         server.output("holdfast", "acquire", "a", "--ttl", "10m")
         server.kill()
 
