@@ -84,18 +84,18 @@ std::optional<Duration> ParseRetryHere(const std::string& text) {
   return Millis(millis);
 }
 
-// A proxy without a route causes UNIMPLEMENTED too. Servers up to 0.2.0 send it without a message,
-// as Envoy does, but never for the methods that every release has, or for one that follows
-// CheckRun.
+// A proxy without a route causes UNIMPLEMENTED too. Unless it has sent an HTTP page, it can be told
+// from an older server only by a method that every release has, or by one that follows CheckRun.
 bool IsUnimplementedAtProxy(const WireFailure& failure) {
-  if (failure.message.ends_with(": ") || failure.message.empty()) {
-    constexpr std::array kAlwaysImplemented = {
-        "/Acquire", "/Renew",   "/Release", "/Cancel",    "/Watch", "/Campaign",     "/Proclaim",
-        "/Resign",  "/Observe", "/Open",    "/KeepAlive", "/Close", "/GetNamespace", "/RecordRun"};
-    return std::any_of(kAlwaysImplemented.begin(), kAlwaysImplemented.end(),
-                       [&](const char* name) { return failure.method.ends_with(name); });
+  constexpr std::array kAlwaysImplemented = {
+      "/Acquire", "/Renew",   "/Release", "/Cancel",    "/Watch", "/Campaign",     "/Proclaim",
+      "/Resign",  "/Observe", "/Open",    "/KeepAlive", "/Close", "/GetNamespace", "/RecordRun"};
+  if (failure.message.ends_with(" does not implement this method")) {
+    return false;  // Our own listeners say this.
   }
-  return !failure.message.ends_with(" does not implement this method");
+  return failure.message.find("http2 header with status") != std::string::npos ||
+         std::any_of(kAlwaysImplemented.begin(), kAlwaysImplemented.end(),
+                     [&](const char* name) { return failure.method.ends_with(name); });
 }
 
 }  // namespace

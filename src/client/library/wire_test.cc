@@ -67,7 +67,7 @@ TEST(Classify, WithoutItOnlyWhatWasNotSentIsNothingDone) {
       {true, 8, FailureKind::kUnknown, ErrorCode::kUnknownOutcome},   // RESOURCE_EXHAUSTED
       {true, 3, FailureKind::kFinal, ErrorCode::kInvalidArgument},
       {true, 7, FailureKind::kFinal, ErrorCode::kPermissionDenied},
-      {true, 12, FailureKind::kNothingDone, ErrorCode::kUnavailable},
+      {true, 12, FailureKind::kFinal, ErrorCode::kUnsupported},
       {true, 16, FailureKind::kFinal, ErrorCode::kUnauthenticated},
   };
   for (const Case& test : cases) {
