@@ -88,8 +88,8 @@ std::optional<Duration> ParseRetryHere(const std::string& text) {
 // from an older server only by a method that every release has, or by one that follows CheckRun.
 bool IsUnimplementedAtProxy(const WireFailure& failure) {
   constexpr std::array kAlwaysImplemented = {
-      "/Acquire", "/Renew",   "/Release", "/Cancel",    "/Watch", "/Campaign",     "/Proclaim",
-      "/Resign",  "/Observe", "/Open",    "/KeepAlive", "/Close", "/GetNamespace", "/RecordRun"};
+      "/Acquire", "Locks/Renew", "/Release", "/Cancel",    "/Watch", "/Campaign",     "/Proclaim",
+      "/Resign",  "/Observe",    "/Open",    "/KeepAlive", "/Close", "/GetNamespace", "/RecordRun"};
   if (failure.message.ends_with(" does not implement this method")) {
     return false;  // Our own listeners say this.
   }
