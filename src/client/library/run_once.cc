@@ -7,6 +7,7 @@
 #include "client/library/client_impl.h"
 #include "client/library/decode_parts.h"
 #include "client/library/job_run.h"
+#include "common/base/periodic.h"
 #include "common/base/status_macros.h"
 #include "holdfast/v1/locks.pb.h"
 
@@ -240,7 +241,7 @@ RunOnceResult Client::RunOnce(const RunOnceGoal& goal, const Job& job,
     result.outcome = outcome.value_or(result.outcome);
     return result;
   };
-  for (;; std::this_thread::sleep_for(kRequeuePause)) {
+  for (;; SleepUnlessStopped(stop, kRequeuePause)) {
     RunOnceResult result = attempt();
     if (result.outcome != RunOnceResult::Outcome::kNotRun) {
       return result;

@@ -1,13 +1,12 @@
 // The methods of Client that ask for a rate limit decision: the call, what happens without an
 // answer, and the sleep until a turn.
 #include <algorithm>
-#include <condition_variable>
-#include <mutex>
 #include <utility>
 
 #include "client/library/client_impl.h"
 #include "client/library/take_result.h"
 #include "client/library/wire_central.h"
+#include "common/base/periodic.h"
 
 namespace holdfast::client {
 namespace {
@@ -30,15 +29,6 @@ Status CheckTakeOptions(const TakeOptions& options) {
     return InvalidArgument("timeout", "more than 0", "the timeout is too short");
   }
   return {};
-}
-
-// Returns false if the sleep was stopped.
-bool SleepUnlessStopped(Duration time, const std::stop_token& stop) {
-  std::mutex mutex;
-  std::condition_variable_any never;
-  std::unique_lock lock(mutex);
-  never.wait_for(lock, stop, time, [] { return false; });
-  return !stop.stop_requested();
 }
 
 }  // namespace
@@ -72,7 +62,7 @@ class Client::Impl::TakeCall {
     Result<TakeResult> result = namespace_name_.has_value() ? DecodeTake(answer->body, prices_)
                                                             : DecodeAllow(answer->body, prices_);
     if (result.ok() && result->waited > Duration::zero() &&
-        !SleepUnlessStopped(result->waited, options_.stop)) {
+        !SleepUnlessStopped(options_.stop, result->waited)) {
       return Cancelled();
     }
     return result;
