@@ -131,14 +131,16 @@ TEST_F(Import, AResumedImportSendsWhatIsLeftDespiteRefusedRows) {
 TEST_F(Import, ABatchFinishesAPendingRowAsItWasSentAndCorrectsNothingMeanwhile) {
   StockFileOptions options{.add = true, .batch = "PO-7"};
   const std::string key = MakeBatchKey(options, "a", 1);
-  documents["/v1/operations?idempotency_key=" + key] =
-      R"({"state":"RECONCILING","request":{"kind":"receive","item":"a","quantity":5,"note":"x"}})";
   const StockFile longer = *ParseStockFile("sku,qty\na,5\na,2\n", options);
+  const std::string fields =
+      R"("quantity":5,"note":"x","metadata":{"import":")" + longer.id + "\"}";
+  documents["/v1/operations?idempotency_key=" + key] =
+      R"({"state":"RECONCILING","request":{"kind":"receive","item":"a",)" + fields + "}}";
   StockImport resumed(longer, sender, 4);
   ASSERT_TRUE(Finish(resumed.Check()).ok());
   ASSERT_TRUE(Finish(resumed.Apply()).ok());
   ASSERT_EQ(posts.size(), 2U);
-  EXPECT_EQ(posts[0].idempotency_key + posts[0].json, key + R"({"quantity":5,"note":"x"})");
+  EXPECT_EQ(posts[0].idempotency_key + posts[0].json, key + "{" + fields + "}");
   EXPECT_EQ(posts[1].idempotency_key, MakeBatchKey(options, "a", 2));
 
   options.correct = true;
@@ -161,6 +163,48 @@ TEST_F(Import, TheKeysOfABatchNeverFollowOneThatWasRefused) {
   StockImport second(twice, sender, 4);
   ASSERT_TRUE(Finish(second.Check()).ok());
   EXPECT_EQ(second.Count(RowProgress::kRefused), 2U);
+}
+
+TEST_F(Import, TablesOfFormat1RecordTheFileOfABatchInTheNote) {
+  documents["/v1/status"] = "{}";
+  const StockFileOptions options{.add = true, .batch = "PO-7"};
+  const StockFile begun = *ParseStockFile("sku,qty\na,5\nb,2\n", options);
+  StockImport first(begun, sender, 1);
+  ASSERT_TRUE(Finish(first.Check()).ok());
+  ASSERT_TRUE(Finish(first.Apply()).ok());
+  const std::string fields = R"("quantity":5,"note":"import )" + begun.id + "\"";
+  EXPECT_EQ(posts.at(0).json, "{" + fields + "}");
+  documents["/v1/operations?idempotency_key=" + posts[0].idempotency_key] =
+      R"({"state":"PENDING","request":{"kind":"receive","item":"a",)" + fields + "}}";
+  StockImport resumed(begun, sender, 1);
+  ASSERT_TRUE(Finish(resumed.Check()).ok());
+  EXPECT_TRUE(resumed.MayApply());
+  const StockFile another = *ParseStockFile("sku,qty\na,5\nc,2\n", options);
+  StockImport reused(another, sender, 1);
+  ASSERT_TRUE(Finish(reused.Check()).ok());
+  EXPECT_EQ(reused.GetQuestion(), Question::kCorrection);
+}
+
+TEST_F(Import, ACountThatTheServiceRefusedIsSentAgainOnlyWithAnotherTime) {
+  for (const char* batch : {"", "June"}) {
+    const auto check = [&](WallTime as_of) {
+      const StockFile count =
+          *ParseStockFile("sku,qty,currency\na,5,EUR\n", {.batch = batch, .as_of = as_of});
+      StockImport run(count, sender, 1);
+      EXPECT_TRUE(Finish(run.Check()).ok());
+      return run.rows()[0];
+    };
+    const std::string refused_key = check(WallTime()).key;
+    documents["/v1/operations?idempotency_key=" + refused_key] =
+        R"({"state":"FAILED","request":{"kind":"count","item":"a","quantity":5,
+            "metadata":{"as_of":"1970-01-01T00:00:00.000Z"}}})";
+    EXPECT_TRUE(check(WallTime()).is_key_spent);
+    for (const WallTime later : {WallTime(Seconds(1)), kEndOfTime}) {
+      const RowProgress again = check(later);
+      EXPECT_EQ(again.state, RowProgress::kReady);
+      EXPECT_NE(again.key, refused_key);
+    }
+  }
 }
 
 TEST_F(Import, ACountFollowsAnyNumberOfEarlierOnesOfItsBatch) {

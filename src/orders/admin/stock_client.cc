@@ -2,6 +2,7 @@
 #include "orders/admin/stock_client.h"
 
 #include <algorithm>
+#include <vector>
 
 #include <fmt/core.h>
 
@@ -10,9 +11,17 @@
 #include "common/base/value_text.h"
 #include "common/fetch/fetch.h"
 #include "orders/api/input.h"
+#include "orders/core/json.h"
+#include "orders/core/records.h"
 
 namespace holdfast::orders {
 namespace {
+
+constexpr std::size_t kFileIdDigits = 32;
+// Release 0.3.0 set such a metadata key when it added to a batch that release 0.2.0 had begun.
+constexpr std::string_view kContinuedFilePrefix = "import-";
+// FindCallerOfKey() reads this many entries, so that its cost does not grow with the ledger.
+constexpr std::size_t kRecentEntriesMax = 600;
 
 // Release 98848d7 does not report the format of its tables.
 struct TableFormat {
@@ -28,6 +37,37 @@ struct ItemDocument {
     io("available", self.stock.available)("reserved", self.stock.reserved)("shards", self.shards);
     io.Maybe("currency", self.stock.currency).Maybe("sold", self.stock.sold);
     io.Maybe("returned", self.returned);
+  }
+};
+
+// The members of a ledger entry that an import uses. The kind is text, so that it may be unknown.
+struct StockEntry {
+  std::string operation;
+  std::string kind;
+  WallTime at{};
+  std::string principal;
+  std::string note;
+  Metadata metadata;
+  std::optional<std::int64_t> counted;
+  Verbatim order;
+  std::vector<StockChange> changes;
+  static void Fields(auto& self, auto& io) {
+    io("operation", self.operation)("kind", self.kind)("at", self.at)("changes", self.changes);
+    io.Maybe("principal", self.principal).Maybe("note", self.note).Maybe("metadata", self.metadata);
+    io.Maybe("counted", self.counted).Maybe("order", self.order);
+  }
+};
+
+// The members of an operation that an import uses.
+struct StockOperation {
+  State state = State::kPending;
+  // An operation has the entry once it is committed, and otherwise the request.
+  Request request;
+  StockEntry entry;
+  Failure failure;
+  static void Fields(auto& self, auto& io) {
+    io("state", self.state).Maybe("request", self.request);
+    io.Maybe("result", self.entry).Maybe("failure", self.failure);
   }
 };
 
@@ -56,10 +96,32 @@ Task<Result<std::optional<T>>> ReadIfFound(RetryingSender& sender, std::string t
   co_return found.error();
 }
 
-std::int64_t GetFileQuantity(const Metadata& metadata, std::int64_t sent) {
-  const auto given = metadata.find(kFileQuantityKey);
-  return given == metadata.end() ? sent
-                                 : static_cast<std::int64_t>(ParseCount(given->second).value_or(0));
+// Returns whether more entries are wanted.
+using EntryVisitor = std::function<bool(const StockEntry&)>;
+
+// Reads the item's entries from the time `since` on, newest first.
+Task<Status> ReadLedger(RetryingSender& sender, std::string sku, WallTime since,
+                        EntryVisitor visit) {
+  const std::string query = fmt::format("/v1/ledger?item={}&since={}&sort=newest&limit=200&page=",
+                                        fetch::PercentEncode(sku), TimeText(since));
+  std::string next;
+  do {
+    const std::string path = query + next;
+    const auto read = co_await ReadIfFound<StockEntryPage>(sender, path);
+    if (!read.ok()) {
+      co_return read.error();
+    }
+    const StockEntryPage page = read->value_or(StockEntryPage());
+    if (!page.damaged.empty()) {
+      co_return MakeError(ErrorCode::kCorrupt,
+                          fmt::format("the ledger entry {} is damaged", page.damaged.front()));
+    }
+    if (!std::all_of(page.entries.begin(), page.entries.end(), visit)) {
+      break;
+    }
+    next = page.next;
+  } while (!next.empty());
+  co_return Status();
 }
 
 std::optional<StockReset> ToReset(const StockEntry& entry) {
@@ -68,21 +130,16 @@ std::optional<StockReset> ToReset(const StockEntry& entry) {
   }
   Metadata metadata = entry.metadata;
   const Result<WallTime> as_of = ParseTime(kAsOfKey, metadata[kAsOfKey]);
-  return StockReset{.operation = entry.operation,
-                    .removes = entry.kind == "remove",
-                    .quantity = GetFileQuantity(metadata, entry.counted.value_or(0)),
-                    .time = as_of.ok() ? *as_of : entry.at,
-                    .has_as_of = as_of.ok(),
-                    .recount_of = metadata[kRecountKey]};
+  return StockReset{.removes = entry.kind == "remove", .time = as_of.ok() ? *as_of : entry.at};
 }
 
-}  // namespace
-
-Booking StockOperation::ToBooking(std::string known_key) const {
-  Booking booking{.key = std::move(known_key), .failure = failure.detail};
-  booking.state = state == State::kReconciling ? State::kPending : state;
+Booking ToBooking(const StockOperation& operation, std::string key) {
+  const StockEntry& entry = operation.entry;
+  const Request& request = operation.request;
+  Booking booking{.key = std::move(key), .failure = operation.failure.detail};
+  booking.state = operation.state == State::kReconciling ? State::kPending : operation.state;
   const Metadata metadata = request.metadata.value_or(entry.metadata);
-  if (state == State::kCommitted) {
+  if (operation.state == State::kCommitted) {
     for (const StockChange& change : entry.changes) {
       booking.sku = change.item;
       booking.quantity += change.by.received;
@@ -97,14 +154,26 @@ Booking StockOperation::ToBooking(std::string known_key) const {
                                   request.shards, request.note, request.reference},
                                  metadata);
   }
-  booking.quantity = GetFileQuantity(metadata, booking.quantity);
+  const std::string& note = operation.state == State::kCommitted ? entry.note : request.note;
+  if (note.starts_with(kFileIdNotePrefix) &&
+      note.size() == kFileIdNotePrefix.size() + kFileIdDigits) {
+    booking.file_id = note.substr(kFileIdNotePrefix.size());
+  }
   for (const auto& [name, value] : metadata) {
-    if (name.starts_with(kContinuedFilePrefix)) {
-      booking.continued_files.push_back(name.substr(kContinuedFilePrefix.size()));
+    if (name == kFileQuantityKey) {
+      booking.quantity = static_cast<std::int64_t>(ParseCount(value).value_or(0));
+    } else if (name == kAsOfKey) {
+      booking.as_of = value;
+    } else if (name == kFileIdKey) {
+      booking.file_id = value;
+    } else if (name.starts_with(kContinuedFilePrefix)) {
+      booking.continues_release = true;
     }
   }
   return booking;
 }
+
+}  // namespace
 
 StockClient::StockClient(RetryingSender& sender, std::size_t concurrency)
     : sender_(sender), concurrency_(concurrency) {
@@ -167,42 +236,28 @@ Task<Result<std::optional<ItemStock>>> StockClient::ReadItem(std::string sku) {
   co_return stock;
 }
 
-Task<Result<std::optional<StockOperation>>> StockClient::ReadByKey(const std::string& key) {
-  return ReadIfFound<StockOperation>(sender_, "/v1/operations?idempotency_key=" + key);
+Task<Result<std::optional<Booking>>> StockClient::ReadBooking(std::string key) {
+  const std::string path = "/v1/operations?idempotency_key=" + key;
+  const auto operation = co_await ReadIfFound<StockOperation>(sender_, path);
+  if (!operation.ok()) {
+    co_return operation.error();
+  }
+  std::optional<Booking> booking;
+  if (operation->has_value()) {
+    booking = ToBooking(**operation, key);
+  }
+  co_return booking;
 }
 
-Task<Result<std::optional<StockOperation>>> StockClient::ReadById(const std::string& id) {
-  return ReadIfFound<StockOperation>(sender_, "/v1/operations/" + id);
-}
-
-Task<Status> StockClient::ReadLedger(std::string sku, WallTime since, EntryVisitor visit) {
-  const std::string query = fmt::format("/v1/ledger?item={}&since={}&sort=newest&limit=200&page=",
-                                        fetch::PercentEncode(sku), TimeText(since));
-  std::string next;
-  do {
-    const std::string path = query + next;
-    const auto read = co_await ReadIfFound<StockEntryPage>(sender_, path);
-    if (!read.ok()) {
-      co_return read.error();
-    }
-    const StockEntryPage page = read->value_or(StockEntryPage());
-    if (!page.damaged.empty()) {
-      co_return MakeError(ErrorCode::kCorrupt,
-                          fmt::format("the ledger entry {} is damaged", page.damaged.front()));
-    }
-    if (!std::all_of(page.entries.begin(), page.entries.end(), visit)) {
-      break;
-    }
-    next = page.next;
-  } while (!next.empty());
-  co_return Status();
-}
-
-Task<Result<LaterEntries>> StockClient::ReadLaterEntries(std::string sku, WallTime since) {
+Task<Result<LaterEntries>> StockClient::ReadLaterEntries(std::string sku, WallTime since,
+                                                         std::string after) {
   LaterEntries later;
   const EntryVisitor add = [&](const StockEntry& entry) {
-    if (std::optional<StockReset> reset = ToReset(entry); reset.has_value()) {
-      later.last_reset = later.last_reset.value_or(std::move(*reset));
+    if (entry.operation == after) {
+      return false;
+    }
+    if (const std::optional<StockReset> reset = ToReset(entry); reset.has_value()) {
+      later.last_reset = later.last_reset.value_or(*reset);
       return true;
     }
     std::int64_t gained = 0;
@@ -216,7 +271,7 @@ Task<Result<LaterEntries>> StockClient::ReadLaterEntries(std::string sku, WallTi
     }
     return true;
   };
-  const Status read = co_await ReadLedger(sku, since, add);
+  const Status read = co_await ReadLedger(sender_, sku, since, add);
   if (!read.ok()) {
     co_return read.error();
   }
@@ -226,19 +281,21 @@ Task<Result<LaterEntries>> StockClient::ReadLaterEntries(std::string sku, WallTi
   co_return later;
 }
 
-Task<Result<std::optional<StockReset>>> StockClient::ReadLastReset(std::string sku,
-                                                                   WallTime since) {
-  std::optional<StockReset> last;
+Task<Result<std::string>> StockClient::FindCallerOfKey(std::string sku, std::string key) {
+  std::string caller;
+  std::size_t entries = 0;
   const EntryVisitor find = [&](const StockEntry& entry) {
-    last = ToReset(entry);
-    return !last.has_value();
+    if (entry.operation.starts_with(HashOfKey(entry.principal, key))) {
+      caller = entry.principal;
+    }
+    return caller.empty() && ++entries < kRecentEntriesMax;
   };
-  const Status read = co_await ReadLedger(sku, since, find);
-  // Tables of format 1 have neither counts nor a list by item.
-  if (!read.ok() && read.error().code != ErrorCode::kInvalidArgument) {
+  const Status read = co_await ReadLedger(sender_, sku, WallTime(), find);
+  // A damaged entry must not prevent a delivery.
+  if (!read.ok() && read.error().code != ErrorCode::kCorrupt) {
     co_return read.error();
   }
-  co_return last;
+  co_return caller;
 }
 
 Task<Status> StockClient::ReadBatch(const StockFileOptions& options, std::string sku,
@@ -250,15 +307,14 @@ Task<Status> StockClient::ReadBatch(const StockFileOptions& options, std::string
     const std::size_t number = options.add   ? used + 1
                                : unused == 0 ? std::max<std::size_t>(1, 2 * used)
                                              : (used + unused) / 2;
-    const std::string key = MakeBatchKey(options, sku, number);
-    const auto operation = co_await ReadByKey(key);
-    if (!operation.ok()) {
-      co_return operation.error();
+    const auto booking = co_await ReadBooking(MakeBatchKey(options, sku, number));
+    if (!booking.ok()) {
+      co_return booking.error();
     }
-    if (operation->has_value()) {
+    if (booking->has_value()) {
       item.batch_keys = number;
       item.bookings.resize(options.add ? item.bookings.size() : 0);
-      item.bookings.push_back((*operation)->ToBooking(key));
+      item.bookings.push_back(**booking);
     } else {
       unused = number;
     }

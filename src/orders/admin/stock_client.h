@@ -8,67 +8,24 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "orders/admin/admin_request.h"
 #include "orders/admin/stock_plan.h"
-#include "orders/core/json.h"
 
 namespace holdfast::orders {
 
 // The metadata key under which a count keeps the file's quantity, if it has sent another.
 inline constexpr const char* kFileQuantityKey = "file_quantity";
-// A count keeps the time `as_of` under the first key, and StockReset::recount_of under the second.
+// A count keeps its time `as_of` under this key.
 inline constexpr const char* kAsOfKey = "as_of";
-inline constexpr const char* kRecountKey = "recount_of";
-// This and a digest are the metadata key by which a row names an earlier file of its batch.
-inline constexpr std::string_view kContinuedFilePrefix = "import-";
-
-// The members of a ledger entry that an import uses. The kind is text, so that it may be unknown.
-struct StockEntry {
-  std::string operation;
-  std::string kind;
-  WallTime at{};
-  std::string principal;
-  std::string fingerprint;
-  std::string note;
-  std::string reference;
-  Metadata metadata;
-  std::optional<std::int64_t> counted;
-  std::optional<Item> item;
-  Verbatim order;
-  std::vector<StockChange> changes;
-  static void Fields(auto& self, auto& io) {
-    io("operation", self.operation)("kind", self.kind)("at", self.at)("changes", self.changes);
-    io.Maybe("principal", self.principal).Maybe("fingerprint", self.fingerprint);
-    io.Maybe("note", self.note).Maybe("reference", self.reference).Maybe("metadata", self.metadata);
-    io.Maybe("counted", self.counted).Maybe("item", self.item).Maybe("order", self.order);
-  }
-};
-
-// The members of an operation that an import uses.
-struct StockOperation {
-  State state = State::kPending;
-  // Retention removes the key.
-  std::string key;
-  // An operation has the entry once it is committed, and otherwise the request.
-  Request request;
-  StockEntry entry;
-  Failure failure;
-  static void Fields(auto& self, auto& io) {
-    io("state", self.state).Maybe("idempotency_key", self.key).Maybe("request", self.request);
-    io.Maybe("result", self.entry).Maybe("failure", self.failure);
-  }
-
-  // The booking has a body unless the operation is committed.
-  Booking ToBooking(std::string known_key) const;
-};
+// The operation of a named batch keeps the digest of its file under this key. Tables of format 1
+// have no metadata, so there the digest follows the prefix in a note that would be empty.
+inline constexpr const char* kFileIdKey = "import";
+inline constexpr std::string_view kFileIdNotePrefix = "import ";
 
 class StockClient {
  public:
   using Step = std::function<Task<Status>(std::size_t)>;
-  // Returns whether more entries are wanted.
-  using EntryVisitor = std::function<bool(const StockEntry&)>;
 
   StockClient(RetryingSender& sender, std::size_t concurrency);
 
@@ -84,14 +41,13 @@ class StockClient {
   Task<Result<std::int64_t>> ReadFormat();
   // These return nothing if there is no such record.
   Task<Result<std::optional<ItemStock>>> ReadItem(std::string sku);
-  Task<Result<std::optional<StockOperation>>> ReadByKey(const std::string& key);
-  Task<Result<std::optional<StockOperation>>> ReadById(const std::string& id);
-  // Reads the item's entries from the time `since` on, newest first.
-  Task<Status> ReadLedger(std::string sku, WallTime since, EntryVisitor visit);
-  // Returns what has happened to the item from the time `since` on.
-  Task<Result<LaterEntries>> ReadLaterEntries(std::string sku, WallTime since);
-  // Returns the item's last count or removal from the time `since` on.
-  Task<Result<std::optional<StockReset>>> ReadLastReset(std::string sku, WallTime since);
+  Task<Result<std::optional<Booking>>> ReadBooking(std::string key);
+  // Returns what has happened to the item from the time `since` on, and after the operation `after`
+  // if that is given. This and the next call need tables of format 2.
+  Task<Result<LaterEntries>> ReadLaterEntries(std::string sku, WallTime since,
+                                              std::string after = "");
+  // Returns who has used the idempotency key in one of the item's recent entries, or an empty text.
+  Task<Result<std::string>> FindCallerOfKey(std::string sku, std::string key);
   // Fills in `bookings` and `batch_keys` from the keys of the named batch.
   Task<Status> ReadBatch(const StockFileOptions& options, std::string sku, ItemHistory& item);
 

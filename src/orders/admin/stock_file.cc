@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <utility>
 
 #include <absl/strings/ascii.h>
 #include <fmt/core.h>
@@ -74,9 +75,13 @@ void AssignKeys(StockFile& file) {
   std::iota(sorted.begin(), sorted.end(), 0);
   std::stable_sort(sorted.begin(), sorted.end(),
                    [&](std::size_t a, std::size_t b) { return values[a] < values[b]; });
-  file.id = MakeImportId(file.options.add, file.options.batch, std::move(values));
+  std::string content = JsonOut()("add", file.options.add)("batch", file.options.batch).Take();
+  for (const std::size_t row : sorted) {
+    content += Quoted(values[row].first) + values[row].second;
+  }
+  file.id = ToHex(Hash128(content));
   for (std::size_t i = 0; i < sorted.size(); ++i) {
-    file.rows[sorted[i]].key = MakeImportKey(file.id, i + 1);
+    file.rows[sorted[i]].key = fmt::format("import-{}-{}", file.id, i + 1);
   }
 }
 
@@ -268,6 +273,9 @@ Error NoRowsError(const StockFile& file) {
   for (const auto& [reason, rows] : file.skipped) {
     reasons += fmt::format("{}{} {}", reasons.empty() ? "" : ", ", rows.count, NameOf(reason));
   }
+  if (!file.not_for_sale.empty()) {
+    reasons += "; to take items off sale, count them as 0";
+  }
   return InvalidArgument("file", "at least one row",
                          reasons.empty() ? "the file has no rows below its header"
                                          : "no row has stock to import; skipped: " + reasons);
@@ -309,6 +317,9 @@ Result<StockFile> ParseStockFile(std::string_view bytes, const StockFileOptions&
   if (file->rows.empty() && file->problems.empty()) {
     return NoRowsError(*file);
   }
+  if (layout != StockLayout::kShopifyProducts && layout != StockLayout::kWooCommerce) {
+    FindIgnoredSaleMarks(*text, *file);
+  }
   UnescapeNames(*file);
   WarnOfColumns(*file);
   return file;
@@ -336,18 +347,11 @@ std::string MakeStockBody(const StockRow& row, const Metadata& metadata) {
   return body.Maybe("metadata", metadata).Take();
 }
 
-std::string MakeImportId(bool add, const std::string& batch,
-                         std::vector<std::pair<std::string, std::string>> rows) {
-  std::sort(rows.begin(), rows.end());
-  std::string content = JsonOut()("add", add)("batch", batch).Take();
-  for (const auto& [sku, body] : rows) {
-    content += Quoted(sku) + body;
-  }
-  return ToHex(Hash128(content));
-}
-
-std::string MakeImportKey(const std::string& id, std::size_t number) {
-  return fmt::format("import-{}-{}", id, number);
+std::string MakeTimedKey(const StockFileOptions& options, const StockRow& row) {
+  HF_CHECK(options.as_of.has_value(), "the count has a time");
+  const WallTime time = options.has_time() ? *options.as_of : options.started_at;
+  return fmt::format("{}-{}-{}", row.key, options.has_time() ? "at" : "now",
+                     time.time_since_epoch().count());
 }
 
 std::string MakeBatchKey(const StockFileOptions& options, const std::string& sku,

@@ -10,7 +10,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "common/base/time.h"
@@ -30,13 +29,15 @@ struct StockFileOptions {
 
   // If true, the quantities were delivered. Otherwise they were counted.
   bool add = false;
-  // The name of the count or the delivery. One name books each row once.
+  // The name of the count or the delivery.
   std::string batch = {};
   // Whether to book the difference where the delivery has booked another quantity of an item.
   bool correct = false;
   // The time after which the counts do not reflect the service's sales. kEndOfTime means that they
   // reflect all of them.
   std::optional<WallTime> as_of = {};
+  // The start of the command, which identifies a count whose `as_of` is kEndOfTime.
+  WallTime started_at = {};
   // The code page of a file that is not in Unicode.
   std::string encoding = {};
   // The decimal separator, or zero if it is not known.
@@ -124,8 +125,8 @@ struct StockFile {
   // variants whose product is not in the file.
   std::vector<std::size_t> uneven_lines;
   std::vector<std::size_t> orphan_lines;
-  // The rows that are skipped because the shop does not offer them, with only line and name.
-  std::vector<StockRow> unpublished;
+  // The rows that the file marks as not for sale, each as its line and its name as it is written.
+  std::map<std::size_t, std::string> not_for_sale;
   // These sentences do not prevent the import.
   std::vector<std::string> warnings;
   // This is empty for the export of a shop, most of whose columns are not about stock.
@@ -143,11 +144,8 @@ Status ForEachStockRow(csv::Table& table, StockFile& file,
 // Returns the JSON body of a request for the row, with `metadata` unless that is empty.
 std::string MakeStockBody(const StockRow& row, const Metadata& metadata = {});
 
-// Returns the digest of a file that has these rows, each as its name and its body, in any order.
-std::string MakeImportId(bool add, const std::string& batch,
-                         std::vector<std::pair<std::string, std::string>> rows);
-// Returns the key of a file's row. The rows are sorted by name and body, and numbered from 1.
-std::string MakeImportKey(const std::string& id, std::size_t number);
+// Returns the key of a row that was counted under its own key before, with another time or none.
+std::string MakeTimedKey(const StockFileOptions& options, const StockRow& row);
 // Returns the key of the operation with that number among those of a named batch on one item. The
 // numbers begin at 1 and have no gaps, so the keys reveal what the batch has booked.
 std::string MakeBatchKey(const StockFileOptions& options, const std::string& sku,

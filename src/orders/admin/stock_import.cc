@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
+#include <set>
 #include <string_view>
 
 #include <fmt/core.h>
@@ -12,12 +14,14 @@
 #include "common/base/status_macros.h"
 #include "common/fetch/fetch.h"
 #include "orders/admin/stock_cells.h"
-#include "orders/admin/stock_earlier_files.h"
 #include "orders/core/json.h"
 #include "orders/core/seal.h"
 
 namespace holdfast::orders {
 namespace {
+
+// This many rows are checked for another caller's batch. An import begins with its first rows.
+constexpr std::size_t kOtherCallerRowsMax = 12;
 
 // Returns whether a failed response is about one row. Any other would be the same for all rows.
 bool IsAboutRow(const AdminResponse& response) {
@@ -27,10 +31,20 @@ bool IsAboutRow(const AdminResponse& response) {
           (field == "sku" || field == "currency" || field == "shards" || field == "quantity"));
 }
 
-AdminRequest MakeRowRequest(bool add, StockRow row, const RowProgress& progress,
-                            Metadata metadata) {
+AdminRequest MakeRowRequest(const StockFile& file, StockRow row, const RowProgress& progress,
+                            bool has_metadata) {
+  const bool add = file.options.add;
+  Metadata metadata;
   if (!add && progress.quantity != row.quantity) {
     metadata[kFileQuantityKey] = std::to_string(row.quantity);
+  }
+  if (file.options.has_time()) {
+    metadata[kAsOfKey] = TimeText(*file.options.as_of);
+  }
+  if (!file.options.batch.empty() && has_metadata) {
+    metadata[kFileIdKey] = file.id;
+  } else if (!file.options.batch.empty() && row.note.empty()) {
+    row.note = std::string(kFileIdNotePrefix) + file.id;
   }
   const bool takes_back = progress.quantity < 0;
   row.quantity = progress.quantity;
@@ -40,6 +54,15 @@ AdminRequest MakeRowRequest(bool add, StockRow row, const RowProgress& progress,
   return {"POST", fmt::format("/v1/items/{}/{}", fetch::PercentEncode(progress.sku), route),
           progress.pending_body.empty() ? MakeStockBody(row, metadata) : progress.pending_body,
           progress.key};
+}
+
+// Returns the units of the row's item that are available once the row is imported.
+std::int64_t PredictAvailable(const StockFileOptions& options, const RowProgress& row) {
+  const ItemStock item = row.item.value_or(ItemStock());
+  if (row.state != RowProgress::kReady) {
+    return item.available;
+  }
+  return options.add ? item.available + row.quantity : row.quantity - item.reserved;
 }
 
 WallTime GetFirstBookingTime(const ItemHistory& item) {
@@ -62,10 +85,11 @@ StockImport::StockImport(const StockFile& file, RetryingSender& sender, std::siz
 }
 
 Task<Status> StockImport::Check() {
-  if (file_.needs_format_2) {
+  if (file_.needs_format_2 || !file_.options.batch.empty()) {
     const Result<std::int64_t> format = co_await client_.ReadFormat();
     HF_CO_RETURN_IF_ERROR(format);
-    if (*format < 2) {
+    has_format_2_ = *format >= 2;
+    if (file_.needs_format_2 && !has_format_2_) {
       co_return NeedsUpgrade(
           "file", file_.options.add ? "the column reference" : "an import without --add");
     }
@@ -78,135 +102,85 @@ Task<Status> StockImport::Check() {
   }
   status = co_await ForEachItem(&StockImport::ReadItem);
   HF_CO_RETURN_IF_ERROR(status);
-  EarlierFileSearch search(file_, items_, client_);
-  if (file_.options.add && !resumed_) {
-    status = co_await search.Run();
+  if (file_.options.correct && has_format_2_ && delivered_at_ < kEndOfTime) {
+    status = co_await ForEachItem(&StockImport::ReadSinceDelivery);
     HF_CO_RETURN_IF_ERROR(status);
   }
-  status = co_await WarnOfUnpublished();
-  HF_CO_RETURN_IF_ERROR(status);
-  status = co_await PlanItems();
-  HF_CO_RETURN_IF_ERROR(status);
+  PlanImport(file_, items_, keys_, resumed_, rows_);
   HF_CHECK(Count(RowProgress::kUnchecked) == 0, "a check that succeeds has decided every row");
-  metadata_ = search.GetMetadata();
-  if (std::string warning = search.GetWarning(); !warning.empty() && MayApply()) {
-    warnings_.push_back(std::move(warning));
-  }
+  status = co_await ForEachItem(&StockImport::WarnOfRepeatedCount);
+  HF_CO_RETURN_IF_ERROR(status);
+  status = co_await WarnOfItemsOnSale();
+  HF_CO_RETURN_IF_ERROR(status);
   WarnOfRows();
   CollectRowWarnings();
   co_return Status();
 }
 
-Task<Status> StockImport::PlanItems() {
-  const StockFileOptions& options = file_.options;
-  bool is_begun = resumed_;
-  for (const auto& [sku, item] : items_) {
-    is_begun = is_begun || !item.bookings.empty() || !item.other_caller.empty();
-    delivered_at_ = std::min(delivered_at_, GetFirstBookingTime(item));
-  }
-  if (options.correct && delivered_at_ < kEndOfTime) {
-    const Status read = co_await ForEachItem(&StockImport::ReadResetOfDelivery);
-    if (!read.ok()) {
-      co_return read;
-    }
-  }
-  for (const auto& [sku, item] : items_) {
-    PlanItem(file_, item, keys_, rows_);
-  }
-  if (options.correct && !is_begun) {
-    RowProgress& first = rows_.front();
-    first.state = RowProgress::kRefused;
-    first.problem = fmt::format("the batch {} has booked neither {} nor another item of this file",
-                                Quoted(options.batch), Quoted(first.sku));
-    first.question = Question::kUnknownBatch;
-  }
-  if (options.add) {
-    co_return Status();
-  }
-  is_repeat_ = options.batch.empty() && Count(RowProgress::kImportedBefore) == rows_.size();
-  co_return co_await ForEachItem(&StockImport::ReviewCount);
-}
-
 // An item that a correction adds to the delivery has arrived with the others.
-Task<Status> StockImport::ReadResetOfDelivery(const std::string& sku, ItemHistory& item) {
+Task<Status> StockImport::ReadSinceDelivery(const std::string& sku, ItemHistory& item) {
   item.since = item.bookings.empty() ? delivered_at_ : GetFirstBookingTime(item);
-  const auto last = co_await client_.ReadLastReset(sku, item.since);
-  if (!last.ok()) {
-    co_return last.error();
-  }
-  item.later.last_reset = *last;
+  const Result<LaterEntries> later = co_await client_.ReadLaterEntries(sku, item.since);
+  HF_CO_RETURN_IF_ERROR(later);
+  item.later = *later;
   co_return Status();
 }
 
-// A file that was imported before may be a new count with the same numbers, or have another time.
-Task<Status> StockImport::ReviewCount(const std::string& sku, ItemHistory& item) {
+// The file may be a new count with the same numbers, which only its user can know.
+Task<Status> StockImport::WarnOfRepeatedCount(const std::string& sku, ItemHistory& item) {
   RowProgress& progress = rows_[item.rows.front()];
-  if (progress.state != RowProgress::kImportedBefore) {
+  if (file_.options.add || progress.state != RowProgress::kImportedBefore ||
+      !item.stock.has_value()) {
     co_return Status();
   }
-  const auto read = co_await client_.ReadLastReset(sku, progress.booked_at);
-  if (!read.ok()) {
+  const Result<LaterEntries> later =
+      co_await client_.ReadLaterEntries(sku, progress.booked_at, progress.booked_operation);
+  if (!later.ok()) {
     // A damaged entry must not keep an import from being resumed.
-    co_return read.error().code == ErrorCode::kCorrupt ? Status() : Status(read.error());
+    co_return later.error().code == ErrorCode::kCorrupt ? Status() : Status(later.error());
   }
-  const StockReset last = read->value_or(StockReset());
-  if (last.operation.empty() || !DecideRecount(file_, item, last, is_repeat_, progress)) {
-    co_return Status();
-  }
-  // The key names the count that it replaces, so a repeated run replaces that only once.
-  item.replaced_operation = last.operation;
-  item.recount_key =
-      "recount-" +
-      ToHex(Hash128(progress.booked_operation + last.operation + TimeText(item.since)));
-  const auto earlier = co_await client_.ReadByKey(item.recount_key);
-  if (!earlier.ok()) {
-    co_return earlier.error();
-  }
-  if (earlier->has_value()) {
-    AdoptBooking((*earlier)->ToBooking(item.recount_key), progress);
-  } else {
-    progress.state = RowProgress::kUnchecked;
-    item.bookings.clear();
-    PlanItem(file_, item, keys_, rows_);
+  if (later->last_reset.has_value() || (later->received > 0 && !file_.options.has_time())) {
+    progress.warnings.emplace_back(
+        "a row was imported before and is left alone, but its item has been counted or has gained "
+        "units since: if this file is a new count, pass its time as --as-of");
   }
   co_return Status();
 }
 
-Task<Status> StockImport::WarnOfUnpublished() {
-  // Each row is looked up by its name as it is written, and by that without an apostrophe.
-  std::map<std::string, std::size_t> lines;
-  for (const StockRow& row : file_.unpublished) {
-    lines.emplace(row.sku, row.line);
-    lines.emplace(UnescapeSku(row.sku, file_.is_from_shopify()), row.line);
-  }
-  std::vector<std::string> names;
-  for (const auto& [sku, line] : lines) {
-    if (!items_.contains(sku)) {
-      names.push_back(sku);
+// Names the rows that are marked as not for sale, and whose items will have available units.
+Task<Status> StockImport::WarnOfItemsOnSale() {
+  std::set<std::size_t> on_sale;
+  for (std::size_t i = 0; i < rows_.size(); ++i) {
+    if (file_.not_for_sale.contains(file_.rows[i].line) &&
+        PredictAvailable(file_.options, rows_[i]) > 0) {
+      on_sale.insert(file_.rows[i].line);
     }
   }
-  std::vector<std::int64_t> available(names.size());
+  // A skipped row is looked up by its name as it is written, and by that without an apostrophe.
+  std::vector<std::pair<std::size_t, std::string>> skipped;
+  for (const auto& [line, written] : file_.not_for_sale) {
+    for (const std::string& sku :
+         std::set{written, UnescapeSku(written, file_.is_from_shopify())}) {
+      if (!items_.contains(sku)) {
+        skipped.emplace_back(line, sku);
+      }
+    }
+  }
   const StockClient::Step read = [&](std::size_t i) -> Task<Status> {
-    const auto item = co_await client_.ReadItem(names[i]);
-    if (!item.ok()) {
-      co_return item.error();
+    const auto item = co_await client_.ReadItem(skipped[i].second);
+    HF_CO_RETURN_IF_ERROR(item);
+    if (item->value_or(ItemStock()).available > 0) {
+      on_sale.insert(skipped[i].first);
     }
-    available[i] = item->value_or(ItemStock()).available;
     co_return Status();
   };
-  const Status status = co_await client_.ForEach(names.size(), read);
-  std::vector<std::size_t> on_sale;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    if (available[i] > 0) {
-      on_sale.push_back(lines[names[i]]);
-    }
-  }
-  std::sort(on_sale.begin(), on_sale.end());
+  const Status status = co_await client_.ForEach(skipped.size(), read);
   if (!on_sale.empty()) {
-    warnings_.push_back(fmt::format(
-        "a product that the shop does not offer is skipped, but its item stays on sale here ({}): "
-        "count it as 0 to stop that",
-        DescribeLines(on_sale)));
+    warnings_.push_back(
+        fmt::format("the file marks a product as not for sale, but its item is on sale here ({}): "
+                    "count it as 0 "
+                    "to stop that",
+                    DescribeLines({on_sale.begin(), on_sale.end()})));
   }
   co_return status;
 }
@@ -223,19 +197,22 @@ Task<Status> StockImport::ReadRow(std::size_t row) {
     }
     progress.sku = escaped->has_value() ? from.escaped_sku : from.sku;
   }
-  for (const KeyKind kind : {KeyKind::kOfFile, KeyKind::kOfRelease}) {
-    const std::string& key = kind == KeyKind::kOfFile ? from.key : from.released_key;
-    if (key.empty() || progress.state != RowProgress::kUnchecked) {
+  const StockFileOptions& options = file_.options;
+  const std::string timed_key = options.has_time() ? MakeTimedKey(options, from) : "";
+  for (const std::string* key : {&timed_key, &from.key, &from.released_key}) {
+    if (key->empty() || progress.state != RowProgress::kUnchecked) {
       continue;
     }
-    const auto earlier = co_await client_.ReadByKey(key);
-    if (!earlier.ok()) {
-      co_return earlier.error();
-    }
-    if (earlier->has_value()) {
-      AdoptBooking((*earlier)->ToBooking(key), progress);
+    const auto earlier = co_await client_.ReadBooking(*key);
+    HF_CO_RETURN_IF_ERROR(earlier);
+    if (earlier->has_value() && !MatchesTime(options, **earlier)) {
+      progress.needs_timed_key = true;
+    } else if (earlier->has_value()) {
+      AdoptBooking(**earlier, progress);
       resumed_ = resumed_ || progress.state != RowProgress::kRefused;
-      keys_ = kind;
+      if (key != &timed_key) {
+        keys_ = key == &from.key ? KeyKind::kOfFile : KeyKind::kOfRelease;
+      }
     }
   }
   ++reads_;
@@ -260,12 +237,22 @@ Task<Status> StockImport::ReadStock(const std::string& sku, ItemHistory& item) {
 }
 
 Task<Status> StockImport::ReadItem(const std::string& sku, ItemHistory& item) {
+  const StockFileOptions& options = file_.options;
   Status status = co_await ReadStock(sku, item);
-  if (status.ok() && !file_.options.batch.empty()) {
-    status = co_await client_.ReadBatch(file_.options, sku, item);
+  if (status.ok() && !options.batch.empty()) {
+    status = co_await client_.ReadBatch(options, sku, item);
+    delivered_at_ = std::min(delivered_at_, GetFirstBookingTime(item));
   }
   reads_ += item.rows.size();
-  co_return status;
+  HF_CO_RETURN_IF_ERROR(status);
+  // Keys belong to a caller, so only the ledger shows another caller's use of the name.
+  if (options.add && keys_ == KeyKind::kOfBatch && has_format_2_ && item.stock.has_value() &&
+      item.bookings.empty() && item.rows.front() < kOtherCallerRowsMax) {
+    const auto caller = co_await client_.FindCallerOfKey(sku, MakeBatchKey(options, sku, 1));
+    HF_CO_RETURN_IF_ERROR(caller);
+    item.other_caller = *caller;
+  }
+  co_return Status();
 }
 
 // The items are begun in the order of the file.
@@ -412,20 +399,14 @@ Task<Status> StockImport::SendRow(const StockRow& row, ItemHistory& item, RowPro
     }
     SetCountedUnits(file_, item, progress);
   }
-  Metadata metadata = metadata_;
-  if (options.has_time()) {
-    metadata[kAsOfKey] = TimeText(item.since);
-  }
-  if (!item.recount_key.empty()) {
-    metadata[kRecountKey] = progress.booked_operation;
-  }
-  AdminRequest request = MakeRowRequest(options.add, row, progress, std::move(metadata));
+  AdminRequest request = MakeRowRequest(file_, row, progress, has_format_2_);
   const AdminResponse response = co_await client_.Send(std::move(request));
   if (response.body.ok()) {
     progress.state = RowProgress::kImported;
   } else if (IsAboutRow(response)) {
     progress.state = RowProgress::kRefused;
     progress.problem = response.body.error().message;
+    progress.is_key_spent = response.status == 422;
   } else {
     co_return response.body.error().WithContext(fmt::format("line {}", row.line));
   }

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstddef>
-#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -49,10 +48,9 @@ class StockImport {
   Task<Status> ReadItem(const std::string& sku, ItemHistory& item);
   Task<Status> ForEachItem(Task<Status> (StockImport::*step)(const std::string&, ItemHistory&));
   Task<Status> ReadStock(const std::string& sku, ItemHistory& item);
-  Task<Status> PlanItems();
-  Task<Status> ReadResetOfDelivery(const std::string& sku, ItemHistory& item);
-  Task<Status> ReviewCount(const std::string& sku, ItemHistory& item);
-  Task<Status> WarnOfUnpublished();
+  Task<Status> ReadSinceDelivery(const std::string& sku, ItemHistory& item);
+  Task<Status> WarnOfRepeatedCount(const std::string& sku, ItemHistory& item);
+  Task<Status> WarnOfItemsOnSale();
   void WarnOfRows();
   void CollectRowWarnings();
   Task<Status> SendItem(const std::string& sku, ItemHistory& item);
@@ -61,17 +59,15 @@ class StockImport {
   const StockFile& file_;
   StockClient client_;
   std::vector<RowProgress> rows_;
-  std::map<std::string, ItemHistory> items_;
+  ItemHistories items_;
   KeyKind keys_;
   std::size_t reads_ = 0;
   // Whether an earlier run has sent a row under the keys of this file, and it has not failed.
   bool resumed_ = false;
-  // Whether earlier runs have imported every row, without a batch's name.
-  bool is_repeat_ = false;
+  // Tables of format 1 have no counts, no metadata and no ledger by item.
+  bool has_format_2_ = false;
   // The time of the first booking of the delivery that is corrected.
   WallTime delivered_at_ = kEndOfTime;
-  // This goes with every request.
-  Metadata metadata_;
   std::vector<std::string> warnings_;
 };
 

@@ -218,6 +218,19 @@ Result<StockTable> OpenStockTable(std::string_view text, StockLayout layout,
   return StockTable{layout, std::move(table), std::move(locations)};
 }
 
+Result<csv::Table> OpenWithSaleColumns(std::string_view text, StockLayout layout,
+                                       const StockHeaders& headers) {
+  const Columns own = LayoutColumns(layout);
+  Columns columns = LayoutColumns(StockLayout::kWooCommerce);
+  columns[kSkuCell] = own[kSkuCell];
+  columns[kQuantityCell] = own[kQuantityCell];
+  columns[kProductCell] = {{"Handle", "URL handle", "ID"}};
+  columns[kStatusCell] = {{"Status"}};
+  columns[kPublishedCell].names.emplace_back("Published on online store");
+  HF_RETURN_IF_ERROR(ApplyHeaders(headers, columns));
+  return csv::Table::Open(text, columns);
+}
+
 bool NamesStockState(const std::string& header) {
   constexpr auto kStates = std::to_array<std::string_view>(
       {"available", "committed", "allocated", "damaged", "unfulfilled", "sellable", "salable"});

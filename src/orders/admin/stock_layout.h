@@ -70,6 +70,11 @@ StockLayout DetectStockLayout(std::string_view text, const StockHeaders& headers
 Result<StockTable> OpenStockTable(std::string_view text, StockLayout layout,
                                   const StockHeaders& headers);
 
+// Opens a table whose layout has no columns that mark a product as not for sale, and looks for
+// those of both shops, because an export of chosen columns is not recognized as theirs.
+Result<csv::Table> OpenWithSaleColumns(std::string_view text, StockLayout layout,
+                                       const StockHeaders& headers);
+
 // Returns whether the header of a column suggests that some of an item's units are not for sale.
 bool NamesStockState(const std::string& header);
 

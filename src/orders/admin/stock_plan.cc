@@ -1,4 +1,4 @@
-// Matches the rows of an item with its earlier bookings, and predicts the service's refusals.
+// Matches the rows of a file with their earlier bookings, and predicts the service's refusals.
 #include "orders/admin/stock_plan.h"
 
 #include <algorithm>
@@ -103,10 +103,14 @@ void ItemPlanner::PlanRequest(std::size_t row, std::int64_t quantity, KeyKind ke
     return;
   }
   // A failed operation is deleted in time. A later key would then follow a gap, and be overlooked.
-  if (const Booking* failed = FindBooking(State::kFailed); failed != nullptr) {
+  // Only a count with a time has another key to use.
+  const Booking* failed = FindBooking(State::kFailed);
+  if (failed != nullptr && !options.as_of.has_value()) {
     AdoptBooking(*failed, progress);
     return;
   }
+  const bool is_timed =
+      failed != nullptr || (keys != KeyKind::kOfBatch && progress.needs_timed_key);
   progress.quantity = quantity;
   progress.currency =
       from.currency.empty() && !item_.stock.has_value() ? options.currency : from.currency;
@@ -123,7 +127,7 @@ void ItemPlanner::PlanRequest(std::size_t row, std::int64_t quantity, KeyKind ke
           "a new item is named like a date, which a spreadsheet may have made of its SKU");
     }
     progress.state = RowProgress::kReady;
-    progress.key = !item_.recount_key.empty()  ? item_.recount_key
+    progress.key = is_timed                    ? MakeTimedKey(options, from)
                    : keys == KeyKind::kOfBatch ? MakeBatchKey(options, progress.sku, ++batch_keys_)
                    : keys == KeyKind::kOfRelease && !from.released_key.empty() ? from.released_key
                                                                                : from.key;
@@ -138,11 +142,12 @@ void ItemPlanner::PlanCount() {
     RowProgress& progress = progress_[row];
     const bool is_defined = item_.stock.has_value() && from.shards <= stock.shards &&
                             (from.currency.empty() || from.currency == stock.currency);
+    const bool is_unchanged = last != nullptr && MatchesTime(file_.options, *last) &&
+                              (last->file_id == file_.id || last->quantity == from.quantity);
     if (row != item_.rows.front()) {
       RefuseRow(progress, fmt::format("{} is also counted in line {}: keep one row",
                                       Quoted(progress.sku), file_.rows[item_.rows.front()].line));
-    } else if (last != nullptr && last->quantity == from.quantity &&
-               (is_defined || last->state != State::kCommitted)) {
+    } else if (is_unchanged && (is_defined || last->state != State::kCommitted)) {
       AdoptBooking(*last, progress);
     } else if (FindBooking(State::kPending) != nullptr) {
       RefuseRow(progress, "an earlier count of this batch is still pending: try again later");
@@ -211,12 +216,86 @@ void ItemPlanner::PlanDelivery() {
   }
 }
 
+// Returns the last operation of the named batch on any item of the file, or null.
+const Booking* FindNewestBooking(const ItemHistories& items) {
+  const Booking* newest = nullptr;
+  for (const auto& [sku, item] : items) {
+    for (const Booking& booking : item.bookings) {
+      newest = newest == nullptr || booking.at >= newest->at ? &booking : newest;
+    }
+  }
+  return newest;
+}
+
+// An unchanged row of an edited count may have been copied or counted again. That matters only if
+// the stock has changed since.
+void RefuseOutdatedCounts(const StockFile& file, const ItemHistories& items,
+                          std::vector<RowProgress>& progress) {
+  for (const auto& [sku, item] : items) {
+    RowProgress& row = progress[item.rows.front()];
+    RowProgress counted;
+    SetCountedUnits(file, item, counted);
+    const std::int64_t on_hand = item.stock.value_or(ItemStock()).on_hand();
+    if (row.state == RowProgress::kImportedBefore && counted.quantity != on_hand) {
+      RefuseRow(row,
+                fmt::format("this batch has counted {} of {} before, but the stock is now {}",
+                            file.rows[item.rows.front()].quantity, Quoted(sku), on_hand),
+                Question::kCountTime);
+    }
+  }
+}
+
+// A row that equals an earlier one may be the same goods, or more of them.
+void RefuseBookedItems(const ItemHistories& items, std::vector<RowProgress>& progress) {
+  for (const auto& [sku, item] : items) {
+    RowProgress& row = progress[item.rows.front()];
+    if (!item.bookings.empty() && row.state != RowProgress::kRefused) {
+      RefuseRow(row, fmt::format("this batch has booked {} before", Quoted(sku)),
+                Question::kCorrection);
+    }
+  }
+}
+
+// Keeps a file from skipping rows that another file has booked under the same name. Where the batch
+// has not recorded its file, one that has nothing to add is taken for a repeat.
+void CheckReusedBatch(const StockFile& file, const ItemHistories& items, const Booking& newest,
+                      std::vector<RowProgress>& progress) {
+  if (newest.file_id == file.id || file.options.correct || file.options.as_of.has_value()) {
+    return;
+  }
+  const auto is_new = [](const RowProgress& row) {
+    return row.state == RowProgress::kRefused ||
+           (row.state == RowProgress::kReady && row.pending_body.empty());
+  };
+  const auto is_changed = [](const RowProgress& row) {
+    return row.question == Question::kCorrection;
+  };
+  if (newest.file_id.empty() && std::none_of(progress.begin(), progress.end(), is_new)) {
+    for (RowProgress& row : progress) {
+      if (file.options.add && row.state == RowProgress::kImportedBefore) {
+        row.warnings.emplace_back(
+            "this batch has booked the same quantities before, so they are not added: if this is "
+            "another delivery, pass a new --batch");
+      }
+    }
+  } else if (!file.options.add) {
+    RefuseOutdatedCounts(file, items, progress);
+  } else if (std::none_of(progress.begin(), progress.end(), is_changed)) {
+    RefuseBookedItems(items, progress);
+  }
+}
+
 }  // namespace
+
+bool MatchesTime(const StockFileOptions& options, const Booking& booking) {
+  return !options.as_of.has_value() ||
+         (options.has_time() && booking.as_of == TimeText(*options.as_of));
+}
 
 void AdoptBooking(const Booking& booking, RowProgress& progress) {
   if (booking.state == State::kFailed) {
-    RefuseRow(progress,
-              "an earlier run was refused, so this row needs another --batch: " + booking.failure);
+    RefuseRow(progress, "an earlier run was refused: " + booking.failure);
+    progress.is_key_spent = true;
   } else if (booking.state == State::kCommitted) {
     progress.state = RowProgress::kImportedBefore;
     progress.booked_operation = booking.operation;
@@ -233,7 +312,7 @@ void AdoptBooking(const Booking& booking, RowProgress& progress) {
 
 bool SkipIfOvertaken(const ItemHistory& item, RowProgress& progress) {
   const std::optional<StockReset>& last = item.later.last_reset;
-  if (!last.has_value() || last->time <= item.since || last->operation == item.replaced_operation) {
+  if (!last.has_value() || last->time <= item.since) {
     return false;
   }
   progress.state = RowProgress::kSkipped;
@@ -265,44 +344,38 @@ void SetCountedUnits(const StockFile& file, const ItemHistory& item, RowProgress
   }
 }
 
-bool DecideRecount(const StockFile& file, const ItemHistory& item, const StockReset& last,
-                   bool is_repeat, RowProgress& progress) {
-  HF_CHECK(!file.options.add && progress.state == RowProgress::kImportedBefore,
-           "the row was counted");
-  const StockFileOptions& options = file.options;
-  const WallTime as_of = options.as_of.value_or(kEndOfTime);
-  if (last.operation == progress.booked_operation || last.recount_of == progress.booked_operation) {
-    return options.as_of.has_value() && as_of != (last.has_as_of ? last.time : kEndOfTime);
+void PlanImport(const StockFile& file, const ItemHistories& items, KeyKind keys, bool resumed,
+                std::vector<RowProgress>& progress) {
+  HF_CHECK(progress.size() == file.rows.size(), "each row has its progress");
+  for (const auto& [sku, item] : items) {
+    ItemPlanner planner(file, item, keys, progress);
+    file.options.add ? planner.PlanDelivery() : planner.PlanCount();
   }
-  if (options.has_time() && last.time < as_of) {
-    return true;
+  const Booking* newest = FindNewestBooking(items);
+  if (!resumed && newest != nullptr) {
+    CheckReusedBatch(file, items, *newest, progress);
   }
-  const std::int64_t quantity = file.rows[item.rows.front()].quantity;
-  if (!item.stock.has_value() || (!last.removes && last.quantity == quantity)) {
-    return false;
+  const std::string batch = Quoted(file.options.batch);
+  bool is_begun = resumed || newest != nullptr;
+  for (const auto& [sku, item] : items) {
+    RowProgress& row = progress[item.rows.front()];
+    if (!item.other_caller.empty()) {
+      is_begun = true;
+      RefuseRow(row,
+                fmt::format("{} has booked {} in a batch of this name", Quoted(item.other_caller),
+                            Quoted(sku)),
+                Question::kOtherCaller);
+    } else if (!resumed && std::any_of(item.bookings.begin(), item.bookings.end(),
+                                       [](const Booking& one) { return one.continues_release; })) {
+      RefuseRow(row, fmt::format("release 0.2.0 began the batch {}", batch),
+                Question::kReleasedBatch);
+    }
   }
-  // Without a time, a new export cannot be told from an old one, so it may only lower the stock.
-  const bool lowers = is_repeat && !options.has_time() &&
-                      (file.needs_as_of || options.as_of.has_value()) &&
-                      item.stock->available > 0 && quantity < item.stock->on_hand();
-  progress.warnings.emplace_back(
-      lowers ? "a row was imported before, and is counted again because a later count was higher"
-             : "a row was imported before and is left alone, but a later count has replaced it: if "
-               "this file is newer than that count, pass its time as --as-of");
-  return lowers;
-}
-
-void PlanItem(const StockFile& file, const ItemHistory& item, KeyKind keys,
-              std::vector<RowProgress>& progress) {
-  HF_CHECK(!item.rows.empty() && progress.size() == file.rows.size(), "the item has rows");
-  ItemPlanner planner(file, item, keys, progress);
-  file.options.add ? planner.PlanDelivery() : planner.PlanCount();
-  if (!item.other_caller.empty()) {
-    RowProgress& first = progress[item.rows.front()];
-    RefuseRow(first,
-              fmt::format("{} has booked {} in a batch of this name", Quoted(item.other_caller),
-                          Quoted(first.sku)),
-              Question::kOtherCaller);
+  if (file.options.correct && !is_begun) {
+    RefuseRow(progress.front(),
+              fmt::format("the batch {} has booked neither {} nor another item of this file", batch,
+                          Quoted(progress.front().sku)),
+              Question::kUnknownBatch);
   }
 }
 

@@ -1,9 +1,10 @@
-// Decides what an import sends for the rows of one item, given what earlier runs have booked. There
-// is no I/O here.
+// Decides what an import sends for each row, given what earlier runs have booked. There is no I/O
+// here.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -35,12 +36,16 @@ struct Booking {
   // The item, and the quantity that the file had or that a correction has added.
   std::string sku = {};
   std::int64_t quantity = 0;
-  // The JSON body of the request, where it is known and needed.
+  // The JSON body of the request, unless the operation is committed.
   std::string body = {};
   // Why the operation failed, if it did.
   std::string failure = {};
-  // The digests of the files of release 0.2.0 that were known to belong to the same batch.
-  std::vector<std::string> continued_files = {};
+  // The time of a count as text, if it had one.
+  std::string as_of = {};
+  // The digest of the file, if the operation belongs to a named batch and has recorded it.
+  std::string file_id = {};
+  // Whether release 0.2.0 began the batch, whose keys then do not show all that it has booked.
+  bool continues_release = false;
   // The ID and the time of the operation, once it is committed.
   std::string operation = {};
   WallTime at = kEndOfTime;
@@ -48,15 +53,9 @@ struct Booking {
 
 // A count or a removal, either of which replaces the stock that the item had.
 struct StockReset {
-  std::string operation;
   bool removes = false;
-  // The quantity of a count, as its file had it.
-  std::int64_t quantity = 0;
-  // The time at which the quantity was true, and whether an import got it from `as_of`.
+  // The time at which the new stock was true.
   WallTime time{};
-  bool has_as_of = false;
-  // The operation that first imported the row, if this one has counted it again.
-  std::string recount_of = {};
 };
 
 // What has happened to an item from some time on.
@@ -68,7 +67,16 @@ struct LaterEntries {
 };
 
 // What the user must decide before refused rows can be imported.
-enum class Question { kNone, kCurrency, kSales, kCorrection, kUnknownBatch, kOtherCaller };
+enum class Question {
+  kNone,
+  kCurrency,
+  kSales,
+  kCountTime,
+  kCorrection,
+  kUnknownBatch,
+  kReleasedBatch,
+  kOtherCaller
+};
 
 struct RowProgress {
   enum State {
@@ -96,10 +104,14 @@ struct RowProgress {
   // Why the row was refused.
   std::string problem;
   Question question = Question::kNone;
+  // Whether the service has refused the row, and would repeat that response under the same key.
+  bool is_key_spent = false;
   SkipReason skip_reason = SkipReason::kAddsNothing;
   // The ID and the time of the operation by which an earlier run has imported the row.
   std::string booked_operation;
   WallTime booked_at = kEndOfTime;
+  // Whether a count with another time, or with none, has used the row's own key.
+  bool needs_timed_key = false;
   // These refer to constant sentences.
   std::vector<std::string_view> warnings;
 };
@@ -117,15 +129,18 @@ struct ItemHistory {
   // What has happened since the time `as_of` of a count, or since the delivery that is corrected.
   WallTime since = kEndOfTime;
   LaterEntries later = {};
-  // If the row is counted again, these are its new key and the last count, which it replaces.
-  std::string recount_key = {};
-  std::string replaced_operation = {};
   // The caller who has booked the item in a batch of the same name, if that is somebody else.
   std::string other_caller = {};
 };
 
+using ItemHistories = std::map<std::string, ItemHistory>;
+
 // Which keys the rows get that have not been sent yet. An import keeps the kind that it began with.
 enum class KeyKind { kOfFile, kOfRelease, kOfBatch };
+
+// Returns whether the booking can be the one that the options ask for. With `as_of`, a count that
+// has another time is another count, and `now` is always another time.
+bool MatchesTime(const StockFileOptions& options, const Booking& booking);
 
 // Gives the row the state that follows from an operation that was sent for it.
 void AdoptBooking(const Booking& booking, RowProgress& progress);
@@ -137,14 +152,9 @@ bool SkipIfOvertaken(const ItemHistory& item, RowProgress& progress);
 // Sets the quantity to which the row counts its item.
 void SetCountedUnits(const StockFile& file, const ItemHistory& item, RowProgress& progress);
 
-// Returns whether a count that was imported before must be sent again, given the item's last reset.
-// `is_repeat` says that the whole file was imported before, and has no batch's name.
-bool DecideRecount(const StockFile& file, const ItemHistory& item, const StockReset& last,
-                   bool is_repeat, RowProgress& progress);
-
-// Decides the item's rows that are still unchecked. `progress` has an element for each row of the
-// file.
-void PlanItem(const StockFile& file, const ItemHistory& item, KeyKind keys,
-              std::vector<RowProgress>& progress);
+// Decides the rows that are still unchecked. `progress` has an element for each row of the file.
+// `resumed` says that an earlier run has sent a row under the keys of this file.
+void PlanImport(const StockFile& file, const ItemHistories& items, KeyKind keys, bool resumed,
+                std::vector<RowProgress>& progress);
 
 }  // namespace holdfast::orders

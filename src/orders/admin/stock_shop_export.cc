@@ -39,6 +39,20 @@ bool IsPublishedRow(const csv::Row& row) {
          IsYesOrEmpty(row.cells[kPublishedCell]);
 }
 
+// A file of unknown origin may use these columns for something else, so only a clear no counts.
+bool MayBePublishedRow(const csv::Row& row) {
+  constexpr auto kNo =
+      std::to_array<std::string_view>({"draft", "archived", "private", "unpublished", "false", "no",
+                                       "falsch", "faux", "falso", "onwaar"});
+  return std::count(kNo.begin(), kNo.end(), Lower(row.cells[kStatusCell])) == 0 &&
+         std::count(kNo.begin(), kNo.end(), Lower(row.cells[kPublishedCell])) == 0 &&
+         !ParseNumberCell("", row.cells[kPublishedCell], {}, -1, 0).ok();
+}
+
+bool IsOutOfStock(const csv::Row& row) {
+  return ParseNumberCell("", row.cells[kInStockCell], {}, 0, 0).ok();
+}
+
 bool HasStatus(const csv::Row& row) {
   return !row.cells[kStatusCell].empty() || !row.cells[kPublishedCell].empty();
 }
@@ -64,7 +78,10 @@ std::string GetParentName(const csv::Row& row) {
 // What the rows of an export say about each other. A spreadsheet may have sorted them in any way.
 class ExportSurvey {
  public:
-  explicit ExportSurvey(StockTable source) : layout_(source.layout) {
+  using RowPredicate = bool (*)(const csv::Row&);
+
+  ExportSurvey(StockTable source, RowPredicate is_published)
+      : layout_(source.layout), is_published_(is_published) {
     for (auto next = source.table.Next(); !next.ok() || next->has_value();
          next = source.table.Next()) {
       if (next.ok()) {
@@ -75,7 +92,7 @@ class ExportSurvey {
 
   // Returns whether neither the row nor the product to which it belongs is withheld from sale.
   bool IsPublished(const csv::Row& row) const {
-    return IsPublishedRow(row) &&
+    return is_published_(row) &&
            !unpublished_.contains(
                row.cells[layout_ == StockLayout::kWooCommerce ? kParentCell : kProductCell]);
   }
@@ -101,7 +118,7 @@ class ExportSurvey {
     const std::string product = is_woo ? GetParentName(row) : cells[kProductCell];
     if (!product.empty() && (is_woo || HasStatus(row))) {
       described_.insert(product);
-      if (!IsPublishedRow(row)) {
+      if (!is_published_(row)) {
         unpublished_.insert(product);
       }
     }
@@ -118,11 +135,22 @@ class ExportSurvey {
   }
 
   const StockLayout layout_;
+  const RowPredicate is_published_;
   std::set<std::string> described_;
   std::set<std::string> unpublished_;
   std::map<std::string, bool> shares_stock_;
   std::map<std::string, bool> locations_;
 };
+
+// Notes the row in `file` if it is marked as not for sale, and can name an item.
+void NoteIfNotForSale(const csv::Row& row, const ExportSurvey& survey, bool is_stocked,
+                      StockFile& file) {
+  const bool is_for_sale = is_stocked && !IsOutOfStock(row) &&
+                           (file.options.include_unpublished || survey.IsPublished(row));
+  if (!is_for_sale && CheckSkuCell(row.cells[kSkuCell]).ok()) {
+    file.not_for_sale.emplace(row.line, row.cells[kSkuCell]);
+  }
+}
 
 // A location may hold returns or serve another channel, so only the user can choose among several.
 Result<std::set<std::string>> ChooseLocations(const std::map<std::string, bool>& known,
@@ -262,7 +290,7 @@ Result<std::int64_t> ExportReader::ReadSellableUnits(const csv::Row& row) const 
     units[cell] = *number;
   }
   // WooCommerce stops selling at a threshold, which can be above zero.
-  if (ParseNumberCell("", row.cells[kInStockCell], {}, 0, 0).ok()) {
+  if (IsOutOfStock(row)) {
     return std::min<std::int64_t>(0, units[kQuantityCell]);
   }
   const bool recounted = !row.cells[kNewOnHandCell].empty();
@@ -280,10 +308,7 @@ Result<std::int64_t> ExportReader::ReadSellableUnits(const csv::Row& row) const 
 Status ExportReader::AddRow(csv::Row row) {
   if (const std::optional<SkipReason> reason = FindSkipReason(row); reason.has_value()) {
     file_.Skip(*reason, row.line);
-    if (!options_.include_unpublished && !survey_.IsPublished(row) &&
-        CheckSkuCell(row.cells[kSkuCell]).ok()) {
-      file_.unpublished.push_back({row.line, row.cells[kSkuCell]});
-    }
+    NoteIfNotForSale(row, survey_, *reason != SkipReason::kNotStocked, file_);
     return {};
   }
   std::int64_t units = 0;
@@ -342,7 +367,7 @@ std::vector<csv::Row> ExportReader::TakeRows() {
 Result<std::vector<csv::Row>> ReadShopExport(StockTable& source, const StockFileOptions& options,
                                              StockFile& file) {
   HF_CHECK(source.layout != StockLayout::kPlain, "the rows have the cells of an export");
-  const ExportSurvey survey(source);
+  const ExportSurvey survey(source, IsPublishedRow);
   Result<std::set<std::string>> locations = ChooseLocations(survey.locations(), options.locations);
   if (!locations.ok()) {
     return locations.error();
@@ -354,6 +379,20 @@ Result<std::vector<csv::Row>> ReadShopExport(StockTable& source, const StockFile
     return read.error();
   }
   return reader.TakeRows();
+}
+
+void FindIgnoredSaleMarks(std::string_view text, StockFile& file) {
+  Result<csv::Table> table = OpenWithSaleColumns(text, file.layout, file.options.headers);
+  if (!table.ok() || !(table->HasColumn(kStatusCell) || table->HasColumn(kPublishedCell) ||
+                       table->HasColumn(kInStockCell))) {
+    return;
+  }
+  const StockLayout shop =
+      table->HasColumn(kParentCell) ? StockLayout::kWooCommerce : StockLayout::kShopifyProducts;
+  const ExportSurvey survey({shop, *table}, MayBePublishedRow);
+  for (auto next = table->Next(); next.ok() && next->has_value(); next = table->Next()) {
+    NoteIfNotForSale(next->value_or(csv::Row()), survey, true, file);
+  }
 }
 
 }  // namespace holdfast::orders

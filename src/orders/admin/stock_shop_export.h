@@ -1,6 +1,7 @@
 // Reduces the export of a shop system to one row for each item, with the units that may be sold.
 #pragma once
 
+#include <string_view>
 #include <vector>
 
 #include "common/csv/reader.h"
@@ -15,5 +16,8 @@ namespace holdfast::orders {
 // which of several locations to use.
 Result<std::vector<csv::Row>> ReadShopExport(StockTable& source, const StockFileOptions& options,
                                              StockFile& file);
+
+// Adds the rows to `file.not_for_sale` that the file marks so in columns that its layout ignores.
+void FindIgnoredSaleMarks(std::string_view text, StockFile& file);
 
 }  // namespace holdfast::orders

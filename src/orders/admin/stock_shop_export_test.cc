@@ -38,6 +38,40 @@ TEST(ShopExport, TheStatusOfAProductAppliesToItsVariantsInAnyOrder) {
   EXPECT_EQ(Summarize(text, {.include_unpublished = true}), "t2=2 t1=1 u=3 v=4");
 }
 
+std::string ListNotForSale(const std::string& text, const StockFileOptions& options = {}) {
+  const Result<StockFile> file = ParseStockFile(text, options);
+  std::string names;
+  for (const auto& [line, sku] : file->not_for_sale) {
+    names += sku;
+  }
+  return names;
+}
+
+TEST(ShopExport, NotesTheSkippedRowsThatAreNotForSale) {
+  const std::string woo = std::string(kWoo) +
+                          "1,simple,a,1,0,,\n2,simple,b,1,1,,\n3,simple,c,0,1,5,\n"
+                          "4,variable,d,1,1,5,\n5,variation,e,1,0,parent,d\n";
+  EXPECT_EQ(ListNotForSale(woo), "ace");
+  EXPECT_EQ(ListNotForSale(woo, {.include_unpublished = true}), "ae");
+  EXPECT_EQ(ListNotForSale(std::string(kStates) + "a,a,W,,,not stocked,not stocked\nb,b,W,0,0,1,1\n"
+                                                  "b,b,X,,,not stocked,not stocked\n",
+                           {.locations = {"W"}}),
+            "a");
+}
+
+TEST(ShopExport, NotesWhatAnExportOfChosenColumnsMarksAsNotForSale) {
+  EXPECT_EQ(ListNotForSale("SKU,Published,Stock\na,-1,7\nb,0,7\nc,1,7\nd,FALSE,7\n"), "abd");
+  EXPECT_EQ(ListNotForSale("Artikelnummer;Vorrätig?;Bestand\na;0;7\nb;1;7\n",
+                           {.headers = {{"sku", "Artikelnummer"}, {"quantity", "Bestand"}}}),
+            "a");
+  EXPECT_EQ(ListNotForSale("SKU,Published,Stock,Parent\na,1,7,b\nb,-1,0,\nc,1,7,\n"), "ab");
+  const std::string shopify = "Handle,SKU,Qty,Status\nt,a,1,\nt,b,1,Archived\nu,c,1,active\n";
+  EXPECT_EQ(ListNotForSale(shopify), "ab");
+  EXPECT_EQ(ListNotForSale(shopify, {.include_unpublished = true}), "");
+  EXPECT_EQ(ListNotForSale("item,on hand,committed,status\na,9,1,draft\n"), "a");
+  EXPECT_EQ(ListNotForSale("sku,qty,status,published\na,1,checked,1999\n"), "");
+}
+
 TEST(ShopExport, ASkuOfSeveralVariantsGetsTheLowestQuantity) {
   EXPECT_EQ(Summarize(std::string(kProducts) + "a,'7,9,true,\nb,7,4,true,\nc,7,6,true,\n"),
             "7=4 repeated_sku:2");

@@ -237,14 +237,19 @@ std::string AdviseOnRefusals(const StockFile& file, const StockImport& import) {
     case Question::kOtherCaller:
       return "another caller has begun this batch, and nothing was imported: import the file as "
              "that caller, or pass a new --batch if this is another delivery";
+    case Question::kReleasedBatch:
+      return "it is not known what this batch has booked, and nothing was imported: count the "
+             "items to correct them, or pass a new --batch if this is another delivery";
     case Question::kUnknownBatch:
       return "there is nothing to correct, and nothing was imported: check the name of the "
-             "--batch; "
-             "a delivery that had no --batch is corrected by counting its items, and new rows need "
-             "no --correct";
+             "--batch; a delivery that had no --batch, or that release 0.2.0 booked, is corrected "
+             "by counting its items";
     case Question::kCorrection:
-      return "this batch has booked other quantities, and nothing was imported: pass --correct to "
-             "book the differences, or a new --batch if this is another delivery";
+      return "this batch has booked items of this file before, and nothing was imported: pass "
+             "--correct if this is the same delivery, or a new --batch if it is another one";
+    case Question::kCountTime:
+      return "this batch has counted some of these rows before, their stock has changed since, and "
+             "nothing was imported: pass --as-of with the time of this count, or --as-of now";
     case Question::kSales:
       return "items of this export have sales here, and nothing was imported: pass --as-of with "
              "the time of the export to subtract the later sales, or --as-of now if the export "
@@ -257,6 +262,13 @@ std::string AdviseOnRefusals(const StockFile& file, const StockImport& import) {
       break;
     case Question::kNone:
       break;
+  }
+  if (std::any_of(import.rows().begin(), import.rows().end(),
+                  [](const RowProgress& row) { return row.is_key_spent; })) {
+    return file.options.add ? "the service refused some rows: import them from a file of their "
+                              "own, under a new --batch"
+                            : "the service refused some rows: check their numbers, and run the "
+                              "command again with a later --as-of";
   }
   const bool named = !file.options.batch.empty();
   if (import.Count(RowProgress::kImported) == 0 &&
@@ -281,7 +293,12 @@ int ReportImport(cli::Format format, const StockFile& file, const StockImport& i
   if (!status.ok()) {
     Error error = status.error();
     if (applied) {
-      error.message += "; run the same command again to import the remaining rows";
+      // Another run with `now` would count the finished rows again, and undo their later sales.
+      error.message +=
+          file.options.as_of == kEndOfTime
+              ? fmt::format("; run the command again with --as-of {} to import the remaining rows",
+                            TimeText(file.options.started_at))
+              : "; run the same command again to import the remaining rows";
       const bool in_doubt =
           error.code == ErrorCode::kUnavailable || error.code == ErrorCode::kInternal;
       error.code = in_doubt ? ErrorCode::kUnknownOutcome : error.code;
@@ -336,12 +353,13 @@ Result<StockFile> LoadStockFile(ImportFlags& flags) {
     if (!time.ok()) {
       return time.error();
     }
-    // A wrong zone or year would subtract no sales at all.
     const WallTime now(std::chrono::system_clock::now().time_since_epoch());
+    // A wrong zone or year would subtract no sales at all.
     if (flags.as_of != "now" && *time > now + Seconds(60)) {
       return InvalidArgument("--as-of", "a time in the past, or now", "--as-of is in the future");
     }
     flags.file.as_of = *time;
+    flags.file.started_at = now;
   }
   const Result<std::string> bytes =
       ReadTextFile(flags.path == "-" ? "/dev/stdin" : flags.path, kStockFileBytesMax);
@@ -396,9 +414,10 @@ int RunImport(const cli::Invocation& invocation, ImportFlags& flags) {
 void AddImportCommand(cli::CommandLine& line) {
   const auto flags = std::make_shared<ImportFlags>();
   const auto layouts = NamesOf(StockLayout());
-  cli::Verb command = line.Local("import", kAdminChapter,
-                                 "Create items and set their stock from a CSV file. Importing the "
-                                 "same rows again changes nothing.");
+  cli::Verb command =
+      line.Local("import", kAdminChapter,
+                 "Create items and set their stock from a CSV file. Importing the "
+                 "same rows again changes nothing, unless --as-of gives a new time.");
   command
       .Path("FILE", flags->path,
             "An export of Shopify or WooCommerce, or a CSV file with the columns sku and quantity; "
@@ -408,11 +427,11 @@ void AddImportCommand(cli::CommandLine& line) {
             "Add the quantities as a delivery, instead of setting the stock")
       .Flag("--dry-run", flags->dry_run, "Change nothing, and show what would change")
       .Text("--batch", flags->file.batch,
-            "Name of this count or delivery, which books each row once, even after an edit")
+            "Name of this delivery or count, by which an edited file is recognized")
       .Flag("--correct", flags->file.correct,
-            "Book the difference where this --batch has delivered another quantity of an item")
+            "Book the added rows and changed quantities of the delivery that --batch names")
       .Text("--as-of", flags->as_of,
-            "Time of the count or export, after which sales are subtracted from it; or now")
+            "Time of the count or export, or now. Later sales are subtracted from it")
       .Text("--currency", flags->file.currency, "Currency of new items whose rows have none")
       .Texts("--location", flags->file.locations,
              "A location of an inventory export whose units may be sold, or all")

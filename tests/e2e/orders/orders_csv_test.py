@@ -8,6 +8,7 @@ import io
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import threading
@@ -52,6 +53,14 @@ class FailingProxy(http.server.ThreadingHTTPServer):
             pass
 
 
+def compact(value):
+    return json.dumps(value, separators=(",", ":"))
+
+
+def digest(text):
+    return hashlib.sha256(text.encode()).hexdigest()[:32]
+
+
 class CsvCase(orders.TestCase):
     def setUp(self):
         super().setUp()
@@ -75,15 +84,23 @@ class CsvCase(orders.TestCase):
 
     def deliver_as_released(self, rows, batch="", sent=None):
         """Books the first `sent` of the rows, each a name and a body, under the keys of release 0.2.0."""
-        def compact(value):
-            return json.dumps(value, separators=(",", ":"))
         ordered = sorted(rows, key=lambda row: (row[0], compact(row[1])))
         content = compact({"add": True, "batch": batch}) + "".join(compact(sku) + compact(to) for sku, to in ordered)
-        digest = hashlib.sha256(content.encode()).hexdigest()[:32]
         for sku, body in rows[:sent]:
-            if body["quantity"]:
-                self.shop.post(f"/v1/items/{urllib.parse.quote(sku)}/receipts", body,
-                               key=f"import-{digest}-{ordered.index((sku, body)) + 1}")
+            self.shop.post(f"/v1/items/{urllib.parse.quote(sku)}/receipts", body,
+                           key=f"import-{digest(content)}-{ordered.index((sku, body)) + 1}")
+
+    def interrupt(self, text, *flags, writes):
+        """Runs an import that is stopped after so many writes, and returns its report."""
+        proxy = FailingProxy(self.shop, writes)
+        self.addCleanup(proxy.server_close)
+        self.addCleanup(proxy.shutdown)
+        command = [orders.program(), "import", self.save(text), *flags, "--server", proxy.url, "--concurrency", "1"]
+        with subprocess.Popen([*command, "-o", "json"], env=self.environment(), text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.DEVNULL) as process:
+            self.assertTrue(proxy.failing.wait(harness.DEADLINE))
+            process.send_signal(signal.SIGINT)
+            return json.loads(process.stdout.read())
 
     def assert_warns(self, report, text):
         self.assertIn(text, " ".join(warning["message"] for warning in report["warnings"]))
@@ -173,7 +190,7 @@ class Batches(CsvCase):
         for imported in (2, 0):
             self.assertEqual(self.deliver("nail,2\nhook,10\nrope,5\nrope,30\n", "--correct")["imported"], imported)
             self.assertEqual(self.stock(), {"rope": 35, "hook": 10, "nail": 2})
-        self.deliver("nail,2\nnail,2\n")
+        self.deliver("nail,2\nnail,2\n", "--correct")
         self.deliver("rope,30\nhook,0\n", "--correct")
         self.assertEqual(self.stock(), {"rope": 30, "hook": 0, "nail": 4})
         self.shop.post("/v1/orders", orders.order("rope", 29))
@@ -206,32 +223,60 @@ class Batches(CsvCase):
         self.assertEqual(self.deliver("rope,20\nhook,4\n", "--correct", "--dry-run")["changes"],
                          [{"line": 3, "sku": "hook", "action": "add", "before": 1, "after": 4}])
 
-    def test_a_corrected_count_leaves_the_other_items_alone(self):
-        self.load("sku,quantity\nrope,10\nhook,1\n", "--batch", "June", "--currency", "EUR")
+    def test_another_file_under_a_used_name_is_refused_although_its_rows_are_the_same(self):
+        self.deliver("rope,30\nhook,5\n")
+        for rows in ("rope,30\nlamp,2\n", "rope,30\n", "rope,30\nhook,5\nhook,1\n"):
+            self.assertRegex(self.deliver(rows, code=75)["error"]["message"], "--correct.*new --batch")
+        self.assertEqual(self.stock(), {"rope": 30, "hook": 5})
+        self.deliver("peg,1\n")
+        for flags, imported in ((["--correct"], 1), ([], 0)):
+            self.assertEqual(self.deliver("rope,30\nlamp,2\n", *flags)["imported"], imported)
+        self.assertEqual(self.stock(), {"rope": 30, "hook": 5, "peg": 1, "lamp": 2})
+
+    def test_an_interrupted_batch_is_finished_by_the_same_command(self):
+        rows = "rope,1\nrope,1\nhook,2\n"
+        self.interrupt("sku,quantity\n" + rows, "--add", "--batch", "PO-7", writes=1)
+        self.assertEqual(self.deliver(rows)["imported"], 2)
+        self.assertEqual(self.stock(), {"rope": 2, "hook": 2})
+
+    def test_an_edited_count_needs_a_time_if_the_stock_of_an_unchanged_row_has_changed(self):
+        def count(hooks, *flags, code=0):
+            return self.load(f"sku,quantity\nrope,10\nhook,{hooks}\n", "--batch", "June", "--currency", "EUR", *flags,
+                             code=code)
+        count(1)
+        self.assertEqual(count(2)["imported_before"], 1)
+        counted = self.now()
         self.shop.post("/v1/orders", orders.order("rope", 3))
-        self.assertEqual(self.load("sku,quantity\nhook,11\nrope,10\n", "--batch", "June")["imported_before"], 1)
-        self.assertEqual(self.stock(), {"rope": 7, "hook": 11})
+        self.assertEqual(count(2)["imported_before"], 2)
+        for hooks in (1, 3):
+            self.assertIn("--as-of", count(hooks, code=75)["error"]["message"])
+        self.assertEqual(self.stock(), {"rope": 7, "hook": 2})
+        count(3, "--as-of", counted)
+        self.assertEqual(self.stock(), {"rope": 7, "hook": 3})
 
-    def test_a_batch_of_the_release_is_recognized_in_an_edited_file(self):
-        self.shop.post("/v1/items/gone/receipts", {"quantity": 1, "currency": "EUR"})
-        self.deliver_as_released([("rope", {"quantity": 30, "currency": "EUR", "shards": 2, "note": "wet"}),
-                                  ("hook", {"quantity": 1}), ("gone", {"quantity": 4, "currency": "EUR"})], "PO-7")
-        self.deliver_as_released([("rope", {"quantity": 100})], "PO-8")
-        self.deliver("hook,10\nrope,30\n", code=75)
-        for _ in range(2):
-            self.deliver("hook,10\nrope,30\nnail,2\n", "--correct")
-            self.assertEqual(self.stock(), {"rope": 130, "hook": 10, "gone": 5, "nail": 2})
-
-    def test_an_interrupted_batch_of_the_release_is_recognized_by_the_rest_of_the_file(self):
+    def test_a_batch_of_release_0_2_0_is_recognized_only_in_the_same_file(self):
         self.deliver_as_released([(sku, {"quantity": 1}) for sku in ("rope", "hook", "nail")], "PO-7", sent=2)
-        self.deliver("rope,1\nhook,2\nnail,1\n", "--correct")
-        self.assertEqual(self.stock(), {"rope": 1, "hook": 2, "nail": 1})
-        self.deliver("rope,1\nhook,2\nnail,3\npeg,4\n", "--correct")
-        self.assertEqual(self.stock(), {"rope": 1, "hook": 2, "nail": 3, "peg": 4})
+        self.assertEqual(self.deliver("rope,1\nhook,1\nnail,1\n")["imported"], 1)
+        refused = self.deliver("rope,1\nhook,2\nnail,1\n", "--correct", code=75)
+        self.assertIn("nothing to correct", refused["error"]["message"])
+        self.assertEqual(self.stock(), {"rope": 1, "hook": 1, "nail": 1})
 
-    def test_a_batch_of_the_release_that_cannot_be_recognized_causes_a_warning(self):
-        self.deliver_as_released([(sku, {"quantity": 1}) for sku in ("rope", "hook", "nail")], "PO-7", sent=2)
-        self.assertIn("2 of these rows", self.deliver("rope,1\nhook,1\nnail,3\n")["warnings"][0]["message"])
+    def deliver_as_release_0_3_0(self, sku, body):
+        name = compact({"add": True, "batch": "PO-7", "sku": sku})
+        self.shop.post(f"/v1/items/{sku}/receipts", body, key=f"batch-{digest(name)}-1")
+
+    def test_a_batch_of_release_0_3_0_is_repeated_with_a_warning_and_continued_as_a_correction(self):
+        self.deliver_as_release_0_3_0("rope", {"quantity": 30})
+        self.assert_warns(self.deliver("rope,30\n"), "new --batch")
+        self.deliver("rope,30\nhook,1\n", code=75)
+        self.deliver("rope,30\nhook,1\n", "--correct")
+        self.assertEqual(self.stock(), {"rope": 30, "hook": 1})
+
+    def test_a_batch_that_both_releases_have_booked_is_not_corrected(self):
+        self.deliver_as_released([("rope", {"quantity": 30}), ("hook", {"quantity": 1})], "PO-7")
+        self.deliver_as_release_0_3_0("hook", {"quantity": 9, "metadata": {"import-" + digest(""): "same batch"}})
+        self.assertIn("count the items", self.deliver("rope,30\nhook,10\n", "--correct", code=75)["error"]["message"])
+        self.assertEqual(self.stock(), {"rope": 30, "hook": 10})
 
     def test_a_batch_that_another_caller_has_begun_is_not_booked_again(self):
         self.deliver("rope,30\n")
@@ -239,10 +284,10 @@ class Batches(CsvCase):
         self.where = ("--data-dir", self.path("orders"))
         self.assertIn("another caller", self.deliver("rope,30\n", code=75)["error"]["message"])
 
-    def test_an_edited_delivery_without_a_name_is_booked_with_a_warning(self):
-        self.assertEqual(self.load("sku,quantity\nrope,30\nhook,1\n", "--add")["warnings"], [])
-        warning, = self.load("sku,quantity\nrope,30\nhook,10\n", "--add", "--dry-run")["warnings"]
-        self.assertIn("1 of these rows were also in the delivery of", warning["message"])
+    def test_an_edited_delivery_without_a_name_is_booked_in_full(self):
+        for hooks in (1, 10):
+            self.load(f"sku,quantity\nrope,30\nhook,{hooks}\n", "--add")
+        self.assertEqual(self.stock(), {"rope": 60, "hook": 11})
 
     def test_a_removed_item_is_not_taken_for_imported(self):
         self.deliver("rope,30\n")
@@ -276,7 +321,7 @@ class Batches(CsvCase):
         def mentions(rows, *flags):
             return "new --batch" in self.load_text("sku,quantity\n" + rows, "--add", "--batch", "PO-7", *flags)[-1]
         self.deliver("rope,1\n")
-        self.assertFalse(mentions("rope,1\nhook,1\n"))
+        self.assertFalse(mentions("rope,1\nhook,1\n", "--correct"))
         self.assertFalse(mentions("rope,1\nhook,2\n", "--correct"))
         self.assertTrue(mentions("rope,1\nhook,2\n"))
 
@@ -366,12 +411,17 @@ class ShopExports(CsvCase):
         return self.load("Handle,Variant SKU,Variant Inventory Qty,Status\n"
                          f"mug,mug,{mugs},{status}\ncap,cap,4,active\n", "--currency", "EUR", *flags)
 
-    def test_an_export_that_equals_an_older_one_lowers_the_stock_and_raises_it_only_with_a_time(self):
-        for mugs in (0, 10, 0):
-            self.sync(mugs)
-            self.assertEqual(self.stock(), {"mug": mugs, "cap": 4})
-        self.assertEqual(self.sync(0)["imported"], 0)
-        self.assert_warns(self.sync(10), "pass its time as --as-of (line 2)")
+    def test_an_export_as_of_now_is_always_a_new_count(self):
+        for flags in (("--as-of", "now"), ("--as-of", "now", "--batch", "nightly")):
+            for mugs in (5, 0, 0, 5):
+                self.assertEqual(self.sync(mugs, *flags)["imported"], 2)
+                self.assertEqual(self.stock(), {"mug": mugs, "cap": 4})
+                self.shop.post("/v1/items/mug/receipts", {"quantity": 3})
+
+    def test_an_export_that_equals_an_older_one_is_counted_only_with_a_time(self):
+        self.sync(10)
+        self.sync(0)
+        self.assert_warns(self.sync(10), "pass its time as --as-of (line 2 and 1 more)")
         self.assertEqual(self.stock()["mug"], 0)
         exported = self.now()
         self.sync(10, "--as-of", exported)
@@ -388,7 +438,18 @@ class ShopExports(CsvCase):
     def test_a_draft_that_is_on_sale_here_causes_a_warning(self):
         self.assertEqual(self.sync(3, status="draft")["warnings"], [])
         self.sync(3)
-        self.assert_warns(self.sync(3, status="archived"), "stays on sale here (line 2)")
+        self.assert_warns(self.sync(3, status="archived"), "on sale here (line 2)")
+
+    def test_whatever_an_export_marks_as_not_for_sale_causes_a_warning_if_it_has_units(self):
+        for sku, text, *flags in (
+                ("lamp", "ID,Type,SKU,Published,In stock?,Stock,Parent\n1,simple,lamp,1,0,,\n2,simple,hook,1,1,2,\n"),
+                ("vase", "Handle,SKU,COO,Depot,Shop\nv,vase,,not stocked,9\nh,hook,,3,1\n", "--location", "Depot")):
+            self.assertNotIn("not for sale", str(self.load(text, "--currency", "EUR", *flags)["warnings"]))
+            self.shop.post(f"/v1/items/{sku}/receipts", {"quantity": 9})
+            self.assert_warns(self.load(text, *flags), "on sale here (line 2)")
+        chosen = "ID,SKU,Published,Stock\n1,coat,-1,7\n2,cap,-1,0\n3,hook,1,4\n"
+        for _ in range(2):
+            self.assert_warns(self.load(chosen, "--currency", "EUR"), "on sale here (line 2)")
 
 
 class CountsWithATime(CsvCase):
@@ -419,15 +480,40 @@ class CountsWithATime(CsvCase):
         self.where = ("--server", self.shop.url)
         self.check_later_entries()
 
-    def test_a_wrong_time_is_corrected_by_running_again(self):
+    def test_another_time_is_a_new_count_and_the_same_time_is_a_repeat(self):
         for sku, flags in (("rope", ()), ("hook", ("--batch", "June"))):
-            self.count(f"{sku},20\n")
-            counted = self.now()
-            self.shop.post("/v1/orders", orders.order(sku, 3))
-            for time, imported, left in (("now", 1, 10), (counted, 1, 7), (counted, 0, 7), ("now", 1, 10),
-                                         ("now", 0, 10)):
-                self.assertEqual(self.count(f"{sku},10\n", "--as-of", time, *flags)["imported"], imported)
-                self.assertEqual(self.stock()[sku], left)
+            for _ in range(3):
+                counted = self.now()
+                self.assertEqual(self.count(f"{sku},10\n", "--as-of", counted, *flags)["imported"], 1)
+                self.shop.post("/v1/orders", orders.order(sku, 3))
+                for time in (("--as-of", counted), ()):
+                    again = self.count(f"{sku},10\n", *time, *flags)
+                    self.assertEqual((again["imported_before"], self.stock()[sku]), (1, 7))
+
+    def test_an_interrupted_count_as_of_now_names_the_time_that_finishes_it(self):
+        rows = "rope,10\nhook,10\n"
+        report = self.interrupt("sku,quantity\n" + rows, "--currency", "EUR", "--as-of", "now", writes=1)
+        self.shop.post("/v1/orders", orders.order("rope", 3))
+        self.count(rows, "--as-of", re.findall(r"--as-of (\S+)", report["error"]["message"])[0])
+        self.assertEqual(self.stock(), {"rope": 7, "hook": 10})
+
+    def test_a_row_that_the_service_has_refused_is_imported_with_a_later_time(self):
+        self.count("rope,10\n")
+        held = self.shop.post("/v1/reservations", orders.order("rope", 8)).json["operation"]
+        text = "sku,quantity\nrope,5\n"
+        key = f"import-{self.load(text, code=75)['import']}-1"
+        self.assertEqual(self.shop.post("/v1/items/rope/counts", {"quantity": 5}, key=key).status, 422)
+        self.shop.post(f"/v1/reservations/{held}/release")
+        self.assertIn("a later --as-of", self.load(text, code=75)["error"]["message"])
+        self.load(text, "--as-of", self.now())
+        self.assertEqual(self.stock(), {"rope": 5})
+
+    def test_a_repeat_without_a_time_warns_of_units_that_were_received_since(self):
+        self.count("rope,5\nhook,5\n")
+        self.shop.post("/v1/orders", orders.order("rope", 1))
+        self.shop.post("/v1/items/hook/receipts", {"quantity": 1})
+        self.assert_warns(self.count("rope,5\nhook,5\n"), "pass its time as --as-of (line 3)")
+        self.assertEqual(self.stock(), {"rope": 4, "hook": 6})
 
     def test_a_plain_count_without_a_time_is_never_repeated_but_names_the_remedies(self):
         self.count("rope,0\n")
