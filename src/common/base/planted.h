@@ -186,6 +186,14 @@ enum class Bug {
   kDowngradeKeepsDebt,         // a smaller token bucket owes all that a larger one has spent
   kTurnsFillMaxDebt,           // reserved turns leave no room for a charge
   kNeverReturns,               // a displaced holder stays on the node to which it has moved
+  kLateCountIgnoresSales,      // a count does not subtract the sales since it arrived
+  kLateCountIgnoresDelivery,   // a late count overwrites a receipt that came after it
+  kLateReceiptIgnoresCount,    // late units are added although a count has included them
+  kExpiryIgnoresClaims,        // an expiry overtakes a stored confirmation
+  kCartRequestsOvertake,       // a request for a reservation overtakes an accepted one
+  kEventLacksKeyHash,          // nothing in an event stays the same when its order is repeated
+  kSoldOutFromMemory,          // an item that was sold out is refused without a look at its stock
+  kChainNamesUnfinished,       // an event follows an operation whose outcome is unknown
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

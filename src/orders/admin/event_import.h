@@ -1,35 +1,40 @@
-// Applies the events of a file, or the ledger of another store, to a store. This fills a mirror, or
+// Applies the events of files, or the ledgers of other stores, to a store. This fills a mirror, or
 // rolls a restored store forward.
 #pragma once
 
-#include <cstdint>
-#include <iosfwd>
+#include <map>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "orders/admin/admin_client.h"
+#include "orders/admin/event_file.h"
+#include "orders/core/source_coverage.h"
 
 namespace holdfast::orders {
 
-// The number of events with each ApplyResult.
-struct ImportedEvents {
-  std::int64_t applied = 0;
-  std::int64_t repeated = 0;
-  std::int64_t too_early = 0;
-  std::int64_t superseded = 0;
-  bool last_line_unfinished = false;
+// The sources may be given in any order, and may overlap.
+class EventImport {
+ public:
+  explicit EventImport(ServiceHost& host) : host_(host) {}
 
-  bool complete() const { return too_early == 0 && !last_line_unfinished; }
-  static void Fields(auto& self, auto& io) {
-    io("applied", self.applied)("repeated", self.repeated)("too_early", self.too_early);
-    io.Maybe("superseded", self.superseded)
-        .Maybe("last_line_unfinished", self.last_line_unfinished);
-  }
+  // Must be called first.
+  Status Begin();
+  Status ApplyFile(EventFileReader& file);
+  // Reads the whole ledger of `source`, which may keep running. Memory does not grow with its size.
+  Status ApplyLedger(const AdminClient& source);
+  // Applies the events that came before an earlier one of their order, and reports on all of them.
+  Result<ImportedEvents> Finish();
+
+ private:
+  Status Record(const Event& event, ApplyResult result);
+  Result<ApplyResult> ApplyAfterEarlier(const AdminClient& source, const Event& event);
+  Status ApplyBatch(const AdminClient& source, const std::vector<Event>& events);
+
+  ServiceHost& host_;
+  SourceCoverage coverage_;
+  // The JSON of the events that came too early, by their epoch and seq.
+  std::multimap<std::pair<std::int64_t, std::int64_t>, std::string> early_;
 };
-
-// Reads one event from each line of `file`. `name` appears in errors.
-Result<ImportedEvents> ImportEventFile(ServiceHost& host, std::istream& file,
-                                       const std::string& name);
-// Reads the whole ledger of `source`, which may keep running. Memory does not grow with its size.
-Result<ImportedEvents> ImportLedger(ServiceHost& host, const AdminClient& source);
 
 }  // namespace holdfast::orders

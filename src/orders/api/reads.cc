@@ -6,6 +6,7 @@
 #include "orders/api/routes.h"
 #include "orders/core/operation_lookup.h"
 #include "orders/core/order_rules.h"
+#include "orders/core/refund_rules.h"
 
 namespace holdfast::orders {
 namespace {
@@ -77,7 +78,9 @@ Task<Result<Operation>> FindOperation(ApiCall& call, StoreClient& store) {
 Verbatim FormatOrder(const LedgerEntry& last) {
   HF_CHECK(last.order.has_value(), "the last entry of an order contains it");
   JsonOut out;
-  Order::Fields(*last.order, out);
+  Order order = *last.order;
+  ShowFullRefund(last.kind, order);
+  Order::Fields(order, out);
   // The reason is derived instead of stored, so orders of earlier releases have it too.
   const std::string_view reason = GetClosedReason(last.order->state, last.kind);
   return out.Maybe("closed_reason", reason).Nested();

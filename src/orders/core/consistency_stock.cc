@@ -149,8 +149,14 @@ std::vector<Write> CheckShards(const Sums& sums, Role role, ConsistencyReport& r
       const std::int64_t rev = readings.after.rev;
       Item defined = readings.defined;
       defined.name = item;
-      writes.push_back(
-          ShardWrite(defined, number, {readings.ledger.counts, rev + 1, readings.ledger.entries}));
+      Shard repaired = readings.after;
+      repaired.counts = readings.ledger.counts;
+      repaired.entries = readings.ledger.entries;
+      // A pending count or receipt cannot know what the repair has added or taken away.
+      ++repaired.rev;
+      ++repaired.corrections;
+      ++repaired.resets;
+      writes.push_back(ShardWrite(defined, number, repaired));
       writes.back().conditions = {NumberIs("rev", rev)};
     }
     if (report.items.empty() || report.items.back().item != item) {

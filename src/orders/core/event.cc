@@ -4,22 +4,34 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/planted.h"
 #include "orders/core/records.h"
 
 namespace holdfast::orders {
 namespace {
 
-bool FitsVersion1(const Order& order) {
+// A cancellation of the whole order means the same without its `refunded` members.
+bool RefundsInOneStep(const LedgerEntry& entry) {
+  const auto is_total = [&](const Posting& posting) {
+    return posting.account == "receivable" && posting.amount == -entry.order->total;
+  };
+  return entry.order->state == OrderState::kClosed &&
+         std::any_of(entry.postings.begin(), entry.postings.end(), is_total);
+}
+
+bool OrderFitsVersion1(const LedgerEntry& entry) {
+  const Order& order = *entry.order;
   const auto refunded = [](const Line& line) { return line.refunded != 0; };
   return order.seq <= 3 && !order.customer.empty() && order.charges.empty() &&
          order.reference.empty() && order.metadata.empty() &&
-         std::none_of(order.lines.begin(), order.lines.end(), refunded);
+         (std::none_of(order.lines.begin(), order.lines.end(), refunded) ||
+          RefundsInOneStep(entry));
 }
 
 bool FitsVersion1(const LedgerEntry& entry) {
   return entry.kind < Kind::kCount && entry.epoch == 0 && entry.reference.empty() &&
          entry.metadata.empty() && (!entry.item.has_value() || entry.item->revision == 0) &&
-         (!entry.order.has_value() || FitsVersion1(*entry.order));
+         (!entry.order.has_value() || OrderFitsVersion1(entry));
 }
 
 // A return can use up an allowance, which then shows only in its postings.
@@ -51,6 +63,8 @@ Event MakeEvent(LedgerEntry entry, const std::string& region) {
               .region = region,
               .schema_version = GetEventVersion(entry),
               .epoch = entry.epoch};
+  event.key_hash =
+      Planted(Bug::kEventLacksKeyHash) ? entry.aggregate() : OperationKey(entry.aggregate()).id;
   if (entry.epoch != 0) {
     event.id += '@' + std::to_string(entry.epoch);
   }

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "orders/core/model.h"
 
@@ -22,10 +24,16 @@ struct Event {
   std::int64_t schema_version = 1;
   LedgerEntry payload = {};
   std::int64_t epoch = 0;
+  // The hash of the idempotency key that created the aggregate. Unlike `aggregateid`, it stays the
+  // same if the request is repeated after a restore.
+  std::string key_hash = {};
+  // Operations that were committed earlier (rule O27). It is absent if they are not known.
+  std::optional<std::vector<std::string>> follows = {};
   static void Fields(auto& self, auto& io) {
     io("id", self.id)("aggregatetype", self.aggregatetype)("aggregateid", self.aggregateid);
     io("type", self.type)("seq", self.seq).Maybe("epoch", self.epoch)("region", self.region);
-    io("schema_version", self.schema_version)("payload", self.payload);
+    io("schema_version", self.schema_version).Maybe("key_hash", self.key_hash);
+    io.Maybe("follows", self.follows)("payload", self.payload);
   }
 };
 // Returns the lowest version of the events, and format of the tables, that can hold `entry`.

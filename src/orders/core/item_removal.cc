@@ -8,6 +8,7 @@
 
 #include "common/base/planted.h"
 #include "orders/core/json.h"
+#include "orders/core/late_operations.h"
 #include "orders/core/ledger_list.h"
 #include "orders/core/order_rules.h"
 
@@ -57,7 +58,7 @@ Failure ItemRemoved(const std::string& item) {
 }
 
 Task<Plan> PlanItemRemoval(RetryContext& retry, StockReader& reader, LedgerEntry entry,
-                           const Request& request) {
+                           const Operation& operation, const Request& request) {
   Result<Stock> stock = co_await reader.ReadStock(retry, Cause::kPlan, request.item);
   if (!stock.ok()) {
     co_return stock.error();
@@ -74,6 +75,10 @@ Task<Plan> PlanItemRemoval(RetryContext& retry, StockReader& reader, LedgerEntry
         "ITEM_ORDERED",
         Quoted(request.item) + " has been ordered or reserved, so it stays: count it as 0 instead",
         request.item};
+  }
+  if (std::optional<Failure> failure =
+          CheckNotCorrected(operation, *stock, retry.store().env().MonotonicNow())) {
+    co_return std::move(*failure);
   }
   if (stock->Sum().available > kQuantityMax) {
     co_return Failure{"TOO_MANY_UNITS",

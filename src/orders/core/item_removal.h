@@ -11,7 +11,7 @@ namespace holdfast::orders {
 // Writes off all units of the item and marks it as removed, unless it has ever been ordered.
 // `request` must outlive the task.
 Task<Plan> PlanItemRemoval(RetryContext& retry, StockReader& reader, LedgerEntry entry,
-                           const Request& request);
+                           const Operation& operation, const Request& request);
 // Returns the failure of a request that was admitted before its item was removed.
 Failure ItemRemoved(const std::string& item);
 

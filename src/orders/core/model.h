@@ -198,8 +198,7 @@ struct Order {
   WallTime created{};
   WallTime expires{};  // Set only while the order is held.
   std::vector<Charge> charges = {};
-  // The sum of the refunds. This and the `refunded` of lines and charges stay zero if the order is
-  // cancelled in one step, so that such an event is what release 98848d7 sent.
+  // The sum of the refunds. A stored order may lack it, which ShowFullRefund() corrects.
   std::int64_t refunded = 0;
   std::string reference = {};
   Metadata metadata = {};
@@ -339,6 +338,23 @@ struct Failure {
   }
 };
 
+// What a request found when it arrived, as far as its meaning depends on that (rule O24).
+struct Arrival {
+  std::int64_t claims = 0;  // The number of other requests that had claimed its reservation.
+  // These are sums over the shards that it depends on.
+  std::int64_t resets = 0;
+  std::int64_t corrections = 0;
+  std::int64_t sold = 0;
+  std::int64_t returned = 0;
+  // This is not stored, so only the request that began the operation has it.
+  std::optional<BootTime> at = {};
+  static void Fields(auto& self, auto& io) {
+    io.Maybe("claims", self.claims).Maybe("resets", self.resets);
+    io.Maybe("corrections", self.corrections).Maybe("sold", self.sold);
+    io.Maybe("returned", self.returned);
+  }
+};
+
 // The stored record of one request. It alone decides whether the request has taken effect.
 struct Operation {
   std::string id = {};
@@ -356,6 +372,7 @@ struct Operation {
   std::string failure = {};    // JSON. It is set when the operation fails.
   std::string attention = {};  // Why the operation needs manual review, if it does.
   bool restored = false;       // A recovery has found it pending, and has put it on its list.
+  std::optional<Arrival> arrival = {};  // A new order has none. It is removed at the end.
 
   bool has_ended() const { return state != State::kPending; }
   bool is_from_caller() const { return !principal.empty(); }

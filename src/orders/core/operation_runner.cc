@@ -9,7 +9,9 @@
 #include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/planted.h"
+#include "common/base/status_macros.h"
 #include "orders/core/json.h"
+#include "orders/core/late_operations.h"
 #include "orders/core/operation_lookup.h"
 #include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
@@ -40,10 +42,11 @@ Task<Result<Operation>> BeginOperation(RetryContext& retry, const Operation& fre
 Task<SubmitResult> OperationRunner::Submit(const KeyedRequest& keyed, const std::string& actor) {
   using Code = SubmitResult::Code;
   RetryContext retry(store_);
-  OutcomeResolver first(NewOperation(keyed), actor, retry, store_, metrics_);
+  OutcomeResolver first(NewOperation(keyed), actor, retry, chain_, metrics_);
   const Operation& fresh = first.operation();
   retry.SetLogContext(fresh.id, keyed.traceparent);
-  Result<Operation> stored = co_await Admit(retry, first, keyed);
+  std::optional<Failure> refusal;
+  Result<Operation> stored = co_await Admit(retry, first, keyed, refusal);
   if (fresh.has_ended()) {
     co_return SubmitResult{Code::kEnded, Finish(retry, first, false)};
   }
@@ -59,8 +62,12 @@ Task<SubmitResult> OperationRunner::Submit(const KeyedRequest& keyed, const std:
     }
     retry.SetLogContext(stored->id, keyed.traceparent);
   }
-  OutcomeResolver resolver(std::move(*stored), actor, retry, store_, metrics_);
-  co_await Execute(retry, resolver, keyed.request);
+  OutcomeResolver resolver(std::move(*stored), actor, retry, chain_, metrics_);
+  if (refusal.has_value() && !repeated && !resolver.operation().has_ended()) {
+    co_await resolver.Fail(*refusal);
+  } else {
+    co_await Execute(retry, resolver, keyed.request);
+  }
   Operation operation = Finish(retry, resolver, repeated);
   if (Planted(Bug::kNewKeyAtRetry) && !operation.has_ended()) {
     KeyedRequest rekeyed = keyed;
@@ -77,10 +84,15 @@ Task<SubmitResult> OperationRunner::Submit(const KeyedRequest& keyed, const std:
 }
 
 Task<Operation> OperationRunner::Resume(const Operation& operation, const std::string& actor) {
-  HF_CHECK(!operation.has_ended(), "only a pending operation is resumed");
   RetryContext retry(store_);
   retry.SetLogContext(operation.id, operation.traceparent);
-  OutcomeResolver resolver(operation, actor, retry, store_, metrics_);
+  co_return co_await TakeOver(retry, operation, actor);
+}
+
+Task<Operation> OperationRunner::TakeOver(RetryContext& retry, const Operation& operation,
+                                          const std::string& actor) {
+  HF_CHECK(!operation.has_ended(), "only a pending operation is resumed");
+  OutcomeResolver resolver(operation, actor, retry, chain_, metrics_);
   const Result<Request> request = FromJson<Request>(operation.request);
   Status status;
   if (!request.ok() || ToHex(Hash128(operation.request)) != operation.fingerprint) {
@@ -103,7 +115,7 @@ Task<Operation> OperationRunner::GiveUp(const Operation& operation, const Failur
   HF_CHECK(operation.is_from_caller(), "the service's own operations are never given up");
   RetryContext retry(store_);
   retry.SetLogContext(operation.id, operation.traceparent);
-  OutcomeResolver resolver(operation, actor, retry, store_, metrics_);
+  OutcomeResolver resolver(operation, actor, retry, chain_, metrics_);
   co_await resolver.Fail(failure);
   co_return Finish(retry, resolver, true);
 }
@@ -127,9 +139,10 @@ Operation OperationRunner::NewOperation(const KeyedRequest& keyed) {
 
 // Validates and stores the request, and returns the record of its key. An error that names a field
 // means that the request is wrong. If this has committed the operation, `fresh` has ended and the
-// result is empty.
+// result is empty. If it has found that a new order must fail, `refusal` saves a second plan.
 Task<Result<Operation>> OperationRunner::Admit(RetryContext& retry, OutcomeResolver& fresh,
-                                               const KeyedRequest& keyed) {
+                                               const KeyedRequest& keyed,
+                                               std::optional<Failure>& refusal) {
   if (!keyed.released_key.empty()) {
     const std::string hash = HashOfKey(
         keyed.principal, fresh.operation().key == keyed.key ? keyed.released_key : keyed.key);
@@ -138,9 +151,17 @@ Task<Result<Operation>> OperationRunner::Admit(RetryContext& retry, OutcomeResol
       co_return earlier;
     }
   }
-  Status valid = co_await planner_.Validate(retry, keyed.request);
-  if (valid.ok() && keyed.request.needs_format_3()) {
+  const Request& request = keyed.request;
+  Record order;
+  Status valid = co_await planner_.Validate(retry, request, order);
+  if (valid.ok() && request.needs_format_3()) {
     valid = co_await RequireFormat3(store_, "body", "this request");
+  }
+  if (valid.ok() && !request.creates_order()) {
+    const Key key = OperationKey(fresh.operation().id);
+    const Result<Arrival> arrival = co_await ReadArrival(retry, stock_, request, key.id, order);
+    HF_CO_RETURN_IF_ERROR(arrival);
+    fresh.SetArrival(*arrival);
   }
   if (!valid.ok()) {
     // A request that was admitted once keeps its response, even if it would be invalid by now.
@@ -149,16 +170,46 @@ Task<Result<Operation>> OperationRunner::Admit(RetryContext& retry, OutcomeResol
     co_return !earlier.ok() && earlier.error().code == ErrorCode::kNotFound ? valid.error()
                                                                             : earlier;
   }
-  if (single_commit_) {
-    const Plan plan = co_await planner_.MakePlan(retry, fresh.operation(), keyed.request, true);
+  if (NeedsClaim(request, order)) {
+    const Status claimed = co_await CommitOrClaim(retry, fresh, request, order);
+    HF_CO_RETURN_IF_ERROR(claimed);
+  } else if (single_commit_) {
+    Plan plan = co_await planner_.MakePlan(retry, fresh.operation(), request, true);
     if (const auto* effect = std::get_if<Effect>(&plan)) {
-      const StoreOutcome outcome = co_await fresh.CommitUnstored(*effect);
-      if (outcome == StoreOutcome::kDone) {
-        co_return Operation();
-      }
+      co_await fresh.CommitUnstored(*effect);
+    } else if (auto* failure = std::get_if<Failure>(&plan);
+               failure != nullptr && request.creates_order()) {
+      refusal = std::move(*failure);
     }
   }
+  if (fresh.operation().has_ended()) {
+    co_return Operation();
+  }
   co_return co_await BeginOperation(retry, fresh.operation(), store_.seal());
+}
+
+// A request that is stored as pending must first claim its reservation (rule O25). To save both
+// writes, it makes one attempt to commit at once, unless the hold could end during that attempt.
+Task<Status> OperationRunner::CommitOrClaim(RetryContext& retry, OutcomeResolver& fresh,
+                                            const Request& request, const Record& order) {
+  if (GetTime(order, kDue) - fresh.operation().begun > store_.retry_timeout()) {
+    retry.SetAttemptsMax(1);
+    const Plan plan = co_await planner_.MakePlan(retry, fresh.operation(), request, true);
+    StoreOutcome outcome = StoreOutcome::kDataFailed;
+    if (const auto* effect = std::get_if<Effect>(&plan)) {
+      outcome = co_await fresh.CommitUnstored(*effect);
+    }
+    retry.SetAttemptsMax(RetryContext::kAttemptsMax);
+    // If the key has a record, the request that stored it has made the claim.
+    if (outcome == StoreOutcome::kDone || outcome == StoreOutcome::kGuardFailed) {
+      co_return Status();
+    }
+  }
+  const StoreRequest claim = ClaimWrite(request.order, OperationKey(fresh.operation().id).id);
+  const StoreResult result = co_await retry.Send(Cause::kBegin, claim);
+  // The condition fails if the hold has ended, and then there is nothing to protect.
+  const bool settled = result.done() || result.outcome == StoreOutcome::kGuardFailed;
+  co_return settled ? Status() : result.error();
 }
 
 // Handles a request whose key already has the operation `stored`. Returns nothing if that operation
@@ -190,6 +241,8 @@ Task<> OperationRunner::Execute(RetryContext& retry, OutcomeResolver& resolver,
       again = co_await resolver.Commit(*effect);
     } else if (const auto* gatherings = std::get_if<GatherFirst>(&plan)) {
       again = co_await GatherAll(retry, resolver, *gatherings);
+    } else if (const auto* earlier = std::get_if<FinishFirst>(&plan)) {
+      again = co_await FinishEarlier(retry, resolver, earlier->operation);
     } else if (const auto* failure = std::get_if<Failure>(&plan)) {
       co_await resolver.Fail(*failure);
     } else {
@@ -201,6 +254,21 @@ Task<> OperationRunner::Execute(RetryContext& retry, OutcomeResolver& resolver,
     }
   }
   co_return Done();
+}
+
+// Returns true if `waiter` should be planned again. A recent operation is left to its own request,
+// because two commits of it would only conflict.
+Task<bool> OperationRunner::FinishEarlier(RetryContext& retry, OutcomeResolver& waiter,
+                                          const Operation& earlier) {
+  if (env_.NowMillis() - earlier.begun < kSimultaneous) {
+    co_return true;
+  }
+  const Operation after = co_await TakeOver(retry, earlier, waiter.actor());
+  if (!after.has_ended()) {
+    const Error waits = UnavailableError("it waits for the operation " + earlier.id);
+    co_await waiter.HandleStoreError(waits);
+  }
+  co_return after.has_ended();
 }
 
 // Runs the gatherings of a plan. Returns true if all have ended, so that the parent can be planned
@@ -237,7 +305,7 @@ Task<Status> OperationRunner::Gather(RetryContext& retry, const OutcomeResolver&
   if (!begun.ok() || begun->has_ended()) {
     co_return begun.ok() ? Status() : begun.error();
   }
-  OutcomeResolver resolver(std::move(*begun), parent.actor(), retry, store_, metrics_);
+  OutcomeResolver resolver(std::move(*begun), parent.actor(), retry, chain_, metrics_);
   co_await Execute(retry, resolver, gathering.request);
   co_return Finish(retry, resolver, false).has_ended()
       ? Status()
@@ -256,6 +324,10 @@ Operation OperationRunner::Finish(const RetryContext& retry, OutcomeResolver& re
     if (needed_recovery) {
       metrics_.recovery.Record(std::max(env_.NowMillis() - operation.begun, Duration(0)));
     }
+  }
+  if (operation.has_ended() ? resolver.ended_here() && operation.state == State::kCommitted
+                            : Planted(Bug::kChainNamesUnfinished)) {
+    chain_.Add(operation.id);
   }
   if (needed_recovery || !operation.has_ended()) {
     audit_.AppendInBackground(operation.id, {.by = resolver.actor(),

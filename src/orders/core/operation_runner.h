@@ -46,15 +46,20 @@ struct SubmitResult {
 class OperationRunner {
  public:
   // `single_commit` means the same as in Settings.
-  OperationRunner(StoreClient& store, Planner& planner, const RecoveryPolicy& recovery,
-                  AuditLog& audit, bool single_commit, Metrics& metrics)
+  OperationRunner(StoreClient& store, StockReader& stock, Planner& planner,
+                  const RecoveryPolicy& recovery, AuditLog& audit, bool single_commit,
+                  Metrics& metrics)
       : single_commit_(single_commit),
         store_(store),
+        stock_(stock),
         planner_(planner),
         recovery_(recovery),
         audit_(audit),
         env_(store.env()),
         metrics_(metrics) {}
+
+  // Should be run once at the start, so that the first event names the operation before it.
+  Task<> StartChain() { return chain_.Start(store_); }
 
   // Stores the request unless its key already has an operation, and tries to end it within the
   // retry timeout.
@@ -70,9 +75,14 @@ class OperationRunner {
  private:
   Operation NewOperation(const KeyedRequest& keyed);
   Task<Result<Operation>> Admit(RetryContext& retry, OutcomeResolver& fresh,
-                                const KeyedRequest& keyed);
+                                const KeyedRequest& keyed, std::optional<Failure>& refusal);
+  Task<Status> CommitOrClaim(RetryContext& retry, OutcomeResolver& fresh, const Request& request,
+                             const Record& order);
   std::optional<SubmitResult> RespondToRetry(const Operation& fresh, const Operation& stored);
+  Task<Operation> TakeOver(RetryContext& retry, const Operation& operation,
+                           const std::string& actor);
   Task<> Execute(RetryContext& retry, OutcomeResolver& resolver, const Request& request);
+  Task<bool> FinishEarlier(RetryContext& retry, OutcomeResolver& waiter, const Operation& earlier);
   Task<bool> GatherAll(RetryContext& retry, OutcomeResolver& parent, const GatherFirst& gatherings);
   Task<Status> Gather(RetryContext& retry, const OutcomeResolver& parent,
                       const Gathering& gathering);
@@ -80,11 +90,13 @@ class OperationRunner {
 
   const bool single_commit_;
   StoreClient& store_;
+  StockReader& stock_;
   Planner& planner_;
   const RecoveryPolicy& recovery_;
   AuditLog& audit_;
   Environment& env_;
   Metrics& metrics_;
+  CommitChain chain_;
 };
 
 }  // namespace holdfast::orders

@@ -197,11 +197,15 @@ const char* GetClosedReason(OrderState state, Kind last) {
   return last == Kind::kRelease ? "released" : last == Kind::kExpire ? "expired" : "refunded";
 }
 
+bool NeedsHold(const Request& request) {
+  return request.kind == Kind::kConfirm || request.kind == Kind::kExtend ||
+         request.kind == Kind::kChange;
+}
+
 std::optional<Failure> CheckState(const LedgerEntry& last, const Request& request, bool late) {
   HF_CHECK(last.order.has_value(), "the last entry of an order contains it");
   const Order& order = *last.order;
-  const bool needs_time = request.kind == Kind::kConfirm || request.kind == Kind::kExtend ||
-                          request.kind == Kind::kChange;
+  const bool needs_time = NeedsHold(request);
   if (needs_time && last.kind == Kind::kExpire) {
     return Failure{"EXPIRED", "the reservation expired, and was restocked at " + TimeText(last.at)};
   }

@@ -37,6 +37,8 @@ std::optional<Failure> SetTotal(Order& order);
 // if it is not closed. `last` is the kind of the entry that left it in `state`.
 const char* GetClosedReason(OrderState state, Kind last);
 
+// Returns whether `request` must arrive before the hold of its reservation ends.
+bool NeedsHold(const Request& request);
 // Returns why `request` cannot change the order whose last entry is `last`, if it cannot. `late`
 // means that the request came after the end of the reservation.
 std::optional<Failure> CheckState(const LedgerEntry& last, const Request& request, bool late);

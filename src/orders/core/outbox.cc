@@ -88,6 +88,9 @@ Task<Result<StoredEvent>> Outbox::LoadEntry(RetryContext& retry, const EventRef&
       std::clamp<std::int64_t>(GetNumber(record, kFailedAttempts), 0, INT32_MAX),
       GetTime(record, kDue)};
   const std::string traceparent = GetText(record, kTraceparent);
+  if (record.Find(kFollows) != nullptr) {
+    stored.follows = GetText(record, kFollows);
+  }
   if (record.Find(kEntry) == nullptr && IsId(GetText(record, kOperation))) {
     const Key key = LedgerKey(GetText(record, kOperation));
     Result<Record> ledger = co_await retry.Read(Cause::kRelay, key);
@@ -112,7 +115,10 @@ Task<Result<StoredEvent>> Outbox::LoadEntry(RetryContext& retry, const EventRef&
     stored.damage = entry.error().message;
     co_return stored;
   }
-  const Event made = MakeEvent(std::move(*entry), region_);
+  Event made = MakeEvent(std::move(*entry), region_);
+  if (stored.follows.has_value()) {
+    made.follows = SplitIds(*stored.follows);
+  }
   stored.outgoing = {.id = made.id,
                      .text = ToJson(made),
                      .traceparent = traceparent,
@@ -172,6 +178,9 @@ Task<bool> Outbox::Distribute(const EventRef& event, const StoredEvent& stored,
     Write& write = writes.emplace_back(
         ReopenWrite(destination, event, stored.outgoing.operation, stored.due, store_.seal()));
     SetUnlessEmpty(write.set, kTraceparent, stored.outgoing.traceparent);
+    if (stored.follows.has_value()) {
+      write.set.Set(kFollows, values::String(*stored.follows));
+    }
   }
   return Update(std::move(writes));
 }

@@ -45,6 +45,7 @@ struct StoredEvent {
   WallTime due = {};          // The time of the commit, or of the last replay.
   std::string damage = {};    // Why the record cannot be read. If set, `outgoing` is empty.
   OutgoingEvent outgoing = {};
+  std::optional<std::string> follows = {};  // The attribute kFollows.
 };
 
 // The delivery records of one destination or, if its name is empty, the events themselves.

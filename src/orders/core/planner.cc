@@ -13,8 +13,10 @@
 #include "common/base/status_macros.h"
 #include "orders/core/item_removal.h"
 #include "orders/core/json.h"
+#include "orders/core/late_operations.h"
 #include "orders/core/new_item.h"
 #include "orders/core/order_rules.h"
+#include "orders/core/refund_rules.h"
 #include "orders/core/seal_access.h"
 
 namespace holdfast::orders {
@@ -57,35 +59,34 @@ Failure WrongCurrency(const Item& item, const std::string& currency) {
 }
 
 // Fills in the shards that supply `demand`. Returns nothing on success, and otherwise the failure
-// or error that replaces the plan. "Out of stock" needs two rounds of reads between which no shard
-// gained units.
-Task<std::optional<Plan>> FindUnits(RetryContext& retry, StockReader& reader, const std::string& id,
-                                    const std::string& item, Demand& demand, bool optimistic) {
-  if (optimistic) {
+// or error that replaces the plan.
+Task<std::optional<Plan>> FindUnits(RetryContext& retry, StockReader& reader, StockRounds& rounds,
+                                    const std::string& id, const std::string& item, Demand& demand,
+                                    bool optimistic) {
+  if (optimistic && !rounds.WasShort(item, demand.quantity)) {
     const Result<Item> known = co_await reader.ReadCachedItem(retry, item, "");
     if (known.ok() && known->shards > 0) {
       demand.allocations.push_back({PickBucket(id, known->shards), demand.quantity});
       co_return std::nullopt;
     }
   }
-  Stock earlier;
   for (int round = 1;; ++round) {
-    Result<Stock> stock = co_await reader.ReadStock(retry, Cause::kPlan, item);
-    if (!stock.ok()) {
-      co_return stock.error();
+    const Result<StockRounds::Round> read = co_await rounds.Read(retry, item);
+    if (!read.ok()) {
+      co_return read.error();
     }
+    const Stock& stock = *read->stock;
     demand.allocations =
-        AllocateUnits(*stock, demand.quantity, PickBucket(id, std::ssize(stock->shards)));
+        AllocateUnits(stock, demand.quantity, PickBucket(id, std::ssize(stock.shards)));
     if (!demand.allocations.empty()) {
-      for (const Shard& shard : stock->shards) {
+      for (const Shard& shard : stock.shards) {
         demand.entries += shard.entries;
       }
       co_return std::nullopt;
     }
-    if (NoUnitsAdded(earlier, *stock) || Planted(Bug::kSoldOutAfterOneRead)) {
-      co_return OutOfStock(*stock, demand.quantity);
+    if (read->ProvesShortage(demand.quantity) || Planted(Bug::kSoldOutAfterOneRead)) {
+      co_return OutOfStock(stock, demand.quantity);
     }
-    earlier = std::move(*stock);
     // The two rounds of a pair follow each other without a pause.
     if (round % 2 == 0) {
       const bool may_retry = co_await retry.BackOff(StoreOutcome::kConflict, round / 2);
@@ -99,12 +100,13 @@ Task<std::optional<Plan>> FindUnits(RetryContext& retry, StockReader& reader, co
 // Reads the stock that a count replaces. Shards are read one by one, so more units may seem
 // reserved than ever were. Such a result is returned only if a second round of reads confirms it.
 Task<Result<Stock>> ReadCountedStock(RetryContext& retry, StockReader& reader,
-                                     const Request& count) {
+                                     const Operation& operation, const Request& count) {
   const auto same = [](const Shard& a, const Shard& b) { return a.entries == b.entries; };
   Stock earlier;
   for (int round = 1;; ++round) {
     Result<Stock> stock = co_await reader.ReadStock(retry, Cause::kPlan, count.item);
-    if (!stock.ok() || stock->shards.size() <= 1 || stock->Sum().reserved <= count.quantity ||
+    if (!stock.ok() || stock->shards.size() <= 1 ||
+        stock->Sum().reserved <= GetUnitsLeft(operation, count.quantity, *stock) ||
         std::equal(stock->shards.begin(), stock->shards.end(), earlier.shards.begin(),
                    earlier.shards.end(), same)) {
       co_return stock;
@@ -219,6 +221,15 @@ Task<Plan> Planner::PlanOrderChange(RetryContext& retry, LedgerEntry entry,
   if (!IsWellFormed(before)) {
     co_return CorruptError("the order " + request.order + " is damaged: it exceeds the limits");
   }
+  Effect effect{std::move(entry), {.operations = ListOperations(*record, *last)}};
+  if (before.state == OrderState::kHeld) {
+    Result<std::optional<Operation>> earlier =
+        co_await FindEarlierClaim(retry, operation, *record, effect.basis);
+    HF_CO_RETURN_IF_ERROR(earlier);
+    if (earlier->has_value()) {
+      co_return FinishFirst{std::move(**earlier)};
+    }
+  }
   // A request is in time if it began before the reservation ended. While expiry is paused after a
   // restore, the operator must be able to confirm the reservations that were paid.
   bool late = operation.begun > before.expires;
@@ -235,13 +246,16 @@ Task<Plan> Planner::PlanOrderChange(RetryContext& retry, LedgerEntry entry,
   }
   Order after = before;
   if (!failure.has_value()) {
-    failure = ApplyRequest(request, entry.at, after);
+    failure = ApplyRequest(request, effect.entry.at, after);
   }
   if (failure.has_value()) {
     co_return std::move(*failure);
   }
-  entry.previous_epoch = last->epoch;
-  Effect effect{std::move(entry), {.operations = ListOperations(*record, *last)}};
+  effect.entry.previous_epoch = last->epoch;
+  // A mirror of release 98848d7 would drop these members, and its copy would then differ.
+  if (seal_.format > 1) {
+    ShowFullRefund(request.kind, after);
+  }
   if (!request.lines.empty()) {
     co_return co_await PlanLines(retry, std::move(effect), &before, std::move(after), optimistic);
   }
@@ -261,7 +275,7 @@ Task<Plan> Planner::PlanLines(RetryContext& retry, Effect effect, const Order* b
     std::vector<Task<std::optional<Plan>>> searches;
     for (; demand != demands.end() && searches.size() < kItemsAtOnce; ++demand) {
       searches.push_back(
-          FindUnits(retry, stock_, after.id, demand->first, demand->second, optimistic));
+          FindUnits(retry, stock_, rounds_, after.id, demand->first, demand->second, optimistic));
     }
     for (const auto& search : searches) {
       std::optional<Plan> alternative = co_await search;
@@ -338,7 +352,7 @@ Task<Plan> Planner::PlanIntake(RetryContext& retry, LedgerEntry entry, const Req
 Task<Plan> Planner::PlanWithdrawal(RetryContext& retry, LedgerEntry entry, const Request& request) {
   Demand demand{.quantity = std::abs(request.quantity)};
   std::optional<Plan> alternative =
-      co_await FindUnits(retry, stock_, entry.operation, request.item, demand, false);
+      co_await FindUnits(retry, stock_, rounds_, entry.operation, request.item, demand, false);
   if (alternative.has_value()) {
     co_return std::move(*alternative);
   }
@@ -353,18 +367,26 @@ Task<Plan> Planner::PlanWithdrawal(RetryContext& retry, LedgerEntry entry, const
 
 // Plans a count as the difference from the stock that was read (rule O16). The entry includes every
 // shard, so that its transaction can require that none of them was corrected meanwhile.
-Task<Plan> Planner::PlanCount(RetryContext& retry, LedgerEntry entry, const Request& request) {
-  Result<Stock> stock = co_await ReadCountedStock(retry, stock_, request);
+Task<Plan> Planner::PlanCount(RetryContext& retry, LedgerEntry entry, const Operation& operation,
+                              const Request& request) {
+  Result<Stock> stock = co_await ReadCountedStock(retry, stock_, operation, request);
   if (!stock.ok()) {
     co_return stock.error();
   }
+  if (std::optional<Failure> failure = CheckNotCorrected(operation, *stock, env_.MonotonicNow())) {
+    co_return std::move(*failure);
+  }
+  const std::int64_t left = GetUnitsLeft(operation, request.quantity, *stock);
   const std::int64_t reserved = stock->Sum().reserved;
-  if (request.quantity < reserved) {
-    co_return Failure{"BELOW_RESERVED",
-                      fmt::format("{} of {} counted, but {} are reserved: release or change "
-                                  "reservations first",
-                                  request.quantity, Quoted(request.item), reserved),
-                      request.item};
+  if (left < reserved) {
+    const std::int64_t gone = request.quantity - left;
+    co_return Failure{
+        "BELOW_RESERVED",
+        fmt::format("{} of {} counted{}, but {} are reserved: release or change "
+                    "reservations first",
+                    request.quantity, Quoted(request.item),
+                    gone > 0 ? fmt::format(" and {} sold since", gone) : "", reserved),
+        request.item};
   }
   entry.counted = request.quantity;
   PlanBasis basis{stock->item};
@@ -378,7 +400,7 @@ Task<Plan> Planner::PlanCount(RetryContext& retry, LedgerEntry entry, const Requ
     ReceiveUnits(entry, item.name, static_cast<std::int64_t>(shard), deficit);
     counts.available += deficit;
   }
-  const std::int64_t difference = request.quantity - reserved - stock->Sum().available;
+  const std::int64_t difference = left - reserved - stock->Sum().available;
   if (difference < -kQuantityMax) {
     co_return Failure{"TOO_MANY_UNITS",
                       fmt::format("one operation can write off at most {} units", kQuantityMax),
@@ -396,6 +418,13 @@ Task<Plan> Planner::PlanCount(RetryContext& retry, LedgerEntry entry, const Requ
 
 Task<Plan> Planner::MakePlan(RetryContext& retry, const Operation& operation,
                              const Request& request, bool optimistic) {
+  Task<Plan> planning = PlanByKind(retry, operation, request, optimistic);
+  return MovesUnits(request) ? RequireNotCounted(retry, operation, request, std::move(planning))
+                             : std::move(planning);
+}
+
+Task<Plan> Planner::PlanByKind(RetryContext& retry, const Operation& operation,
+                               const Request& request, bool optimistic) {
   LedgerEntry entry{.operation = operation.id,
                     .kind = request.kind,
                     .at = env_.NowMillis(),
@@ -414,10 +443,10 @@ Task<Plan> Planner::MakePlan(RetryContext& retry, const Operation& operation,
     return PlanOrderChange(retry, std::move(entry), operation, request, optimistic);
   }
   if (request.kind == Kind::kCount) {
-    return PlanCount(retry, std::move(entry), request);
+    return PlanCount(retry, std::move(entry), operation, request);
   }
   if (request.kind == Kind::kRemove) {
-    return PlanItemRemoval(retry, stock_, std::move(entry), request);
+    return PlanItemRemoval(retry, stock_, std::move(entry), operation, request);
   }
   if (request.kind == Kind::kGather || request.quantity < 0) {
     return PlanWithdrawal(retry, std::move(entry), request);
@@ -449,7 +478,7 @@ Status Planner::ValidateStockRequest(const Item& item, const Request& request) c
   return CheckNewCurrency(request.currency, settings_.extra_currencies);
 }
 
-Task<Status> Planner::Validate(RetryContext& retry, const Request& request) {
+Task<Status> Planner::Validate(RetryContext& retry, const Request& request, Record& order) {
   if (seal_.format == 1 && !request.fits_format_1()) {
     co_return NeedsUpgrade("body", "this request");
   }
@@ -459,17 +488,19 @@ Task<Status> Planner::Validate(RetryContext& retry, const Request& request) {
   }
   std::string currency = request.currency;
   if (!request.order.empty()) {
-    const Result<Record> record = co_await retry.Read(Cause::kPlan, OrderKey(request.order));
-    if (record.ok() && record->empty()) {
+    Result<Record> record = co_await retry.Read(Cause::kPlan, OrderKey(request.order));
+    HF_CO_RETURN_IF_ERROR(record);
+    order = std::move(*record);
+    if (order.empty()) {
       co_return Error{ErrorCode::kNotFound, "there is no order " + request.order, "id", {}};
     }
-    if (!record.ok() || request.lines.empty()) {
-      co_return record.ok() ? Status() : record.error();
+    if (request.lines.empty()) {
+      co_return Status();
     }
     // A damaged order is left to the plan, which marks the operation for manual review.
-    const Result<Order> order = ParseOrder(*record);
-    currency = order.ok() ? order->currency : "";
-    if (order.ok() && !request.currency.empty() && request.currency != currency) {
+    const Result<Order> changed = ParseOrder(order);
+    currency = changed.ok() ? changed->currency : "";
+    if (changed.ok() && !request.currency.empty() && request.currency != currency) {
       co_return InvalidArgument(
           "lines", "the order's currency",
           fmt::format("the lines are in {}, but the order is in {}", request.currency, currency));

@@ -4,34 +4,13 @@
 
 #include <cstdint>
 #include <string>
-#include <variant>
-#include <vector>
 
+#include "orders/core/plan.h"
 #include "orders/core/retry_context.h"
 #include "orders/core/settings.h"
-#include "orders/core/stock.h"
-#include "orders/core/writes.h"
+#include "orders/core/stock_rounds.h"
 
 namespace holdfast::orders {
-
-// The changes that a transaction will commit.
-struct Effect {
-  LedgerEntry entry = {};
-  PlanBasis basis = {};
-};
-
-// An internal operation that moves units of an item into one shard.
-struct Gathering {
-  std::string key = {};  // Its idempotency key.
-  Request request = {};
-};
-
-// The units lie in more shards than one transaction can write. These operations must run first.
-using GatherFirst = std::vector<Gathering>;
-
-// A Failure means that the operation cannot succeed. An Error means that planning was not possible
-// now, which says nothing about the operation.
-using Plan = std::variant<Effect, Failure, GatherFirst, Error>;
 
 class Planner {
  public:
@@ -39,14 +18,15 @@ class Planner {
   Planner(const Settings& settings, const Seal& seal, StockReader& stock, Environment& env);
 
   // Plans `request`. With `optimistic`, an order does not read the stock but assumes that the
-  // shard which its id selects has enough units.
+  // shard which its id selects has enough units, unless the item was last found sold out.
   Task<Plan> MakePlan(RetryContext& retry, const Operation& operation, const Request& request,
                       bool optimistic);
 
   // Finds the mistakes that can be refused before anything is stored: kInvalidArgument for an
   // unknown item or a wrong currency, and kNotFound for an unknown order. These errors name a
-  // field; any other error comes from the store.
-  Task<Status> Validate(RetryContext& retry, const Request& request);
+  // field; any other error comes from the store. `order` receives the record of the order that the
+  // request changes.
+  Task<Status> Validate(RetryContext& retry, const Request& request, Record& order);
 
  private:
   Task<Plan> PlanNewOrder(RetryContext& retry, LedgerEntry entry, const Request& request,
@@ -57,13 +37,17 @@ class Planner {
                        bool optimistic);
   Task<Plan> PlanIntake(RetryContext& retry, LedgerEntry entry, const Request& request);
   Task<Plan> PlanWithdrawal(RetryContext& retry, LedgerEntry entry, const Request& request);
-  Task<Plan> PlanCount(RetryContext& retry, LedgerEntry entry, const Request& request);
+  Task<Plan> PlanCount(RetryContext& retry, LedgerEntry entry, const Operation& operation,
+                       const Request& request);
+  Task<Plan> PlanByKind(RetryContext& retry, const Operation& operation, const Request& request,
+                        bool optimistic);
   Item DefineItem(const Item& found, const Request& request, LedgerEntry& entry);
   Status ValidateStockRequest(const Item& item, const Request& request) const;
 
   const Settings& settings_;
   const Seal& seal_;
   StockReader& stock_;
+  StockRounds rounds_{stock_};
   Environment& env_;
 };
 

@@ -57,6 +57,14 @@ bool IsId(std::string_view text) {
   return text.size() == kIdDigits && text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 
+std::vector<std::string> SplitIds(std::string_view text) {
+  std::vector<std::string> ids;
+  for (std::size_t at = 0; at < text.size(); at += kIdDigits) {
+    ids.emplace_back(text.substr(at, kIdDigits));
+  }
+  return ids;
+}
+
 std::int64_t PickBucket(std::string_view id, std::int64_t count) {
   HF_CHECK(count > 0, "there is a bucket to pick");
   const std::string_view digits = id.substr(id.size() - std::min<std::size_t>(id.size(), 8));
@@ -133,6 +141,14 @@ Result<Operation> ParseOperation(const Record& record) {
       !IsId(GetText(record, "id"))) {
     return DamagedRecord(record, "its id, kind or state");
   }
+  std::optional<Arrival> arrival;
+  if (const std::string& text = GetText(record, kArrival); !text.empty()) {
+    const Result<Arrival> parsed = FromJson<Arrival>(text);
+    if (!parsed.ok()) {
+      return DamagedRecord(record, "what it found on arrival");
+    }
+    arrival = *parsed;
+  }
   return Operation{.id = GetText(record, "id"),
                    .kind = *kind,
                    .state = *state,
@@ -147,7 +163,8 @@ Result<Operation> ParseOperation(const Record& record) {
                    .entry = GetEntryText(record),
                    .failure = GetText(record, "failure"),
                    .attention = GetText(record, kAttention),
-                   .restored = GetText(record, kLane) == kRestoredLane};
+                   .restored = GetText(record, kLane) == kRestoredLane,
+                   .arrival = arrival};
 }
 
 Result<LedgerEntry> ParseEntry(const Record& record) {
@@ -175,11 +192,8 @@ Result<Order> ParseOrder(const Record& record) {
 }
 
 std::vector<std::string> ListOperations(const Record& order_record, const LedgerEntry& last) {
-  std::vector<std::string> operations = {last.aggregate()};
-  const std::string& between = GetText(order_record, kBetween);
-  for (std::size_t at = 0; at < between.size(); at += kIdDigits) {
-    operations.push_back(between.substr(at, kIdDigits));
-  }
+  std::vector<std::string> operations = SplitIds(GetText(order_record, kBetween));
+  operations.insert(operations.begin(), last.aggregate());
   if (last.seq() > 1) {
     operations.push_back(last.operation);
   }
@@ -187,7 +201,10 @@ std::vector<std::string> ListOperations(const Record& order_record, const Ledger
 }
 
 Shard ParseShard(const Record& record) {
-  Shard shard{.rev = GetNumber(record, "rev"), .entries = GetNumber(record, "entries")};
+  Shard shard{.rev = GetNumber(record, "rev"),
+              .entries = GetNumber(record, "entries"),
+              .corrections = GetNumber(record, kCorrections),
+              .resets = GetNumber(record, kResets)};
   for (const auto& [name, member] : Counts::Members()) {
     shard.counts.*member = GetNumber(record, name);
   }

@@ -21,6 +21,12 @@ inline constexpr const char* kOperation = "operation";
 // The attribute of an order that holds the ids of its operations between the first and the last.
 inline constexpr const char* kBetween = "between";
 inline constexpr const char* kEpoch = "epoch";
+// The attribute of a pending operation that holds the JSON of its Arrival.
+inline constexpr const char* kArrival = "arrival";
+// The attribute of an event that holds the ids of earlier operations (rule O27).
+inline constexpr const char* kFollows = "follows";
+inline constexpr const char* kCorrections = "corrections";
+inline constexpr const char* kResets = "resets";
 
 // These return an attribute, or an empty or zero value if it is missing or has another type.
 const std::string& GetText(const Record& record, std::string_view name);
@@ -38,6 +44,8 @@ inline std::int64_t ToEpochMillis(WallTime time) {
 std::string HashOfKey(std::string_view principal, std::string_view key);
 // Returns whether `text` has the form of an operation id.
 bool IsId(std::string_view text);
+// Splits a text that consists of operation ids.
+std::vector<std::string> SplitIds(std::string_view text);
 // Maps an id to a number from 0 to `count` - 1. The same id always gives the same number.
 std::int64_t PickBucket(std::string_view id, std::int64_t count);
 
@@ -80,6 +88,10 @@ struct Shard {
   Counts counts = {};
   std::int64_t rev = 0;      // Increases whenever units become available in this shard.
   std::int64_t entries = 0;  // The number of ledger entries that changed this shard.
+  // These increase with each entry that was no sale, reservation, cancellation or gathering, and
+  // with each count or removal. Only their changes matter (rule O26).
+  std::int64_t corrections = 0;
+  std::int64_t resets = 0;
 };
 Shard ParseShard(const Record& record);
 // Parses the definition of an item, which is stored in its shard 0.

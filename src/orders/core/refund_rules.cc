@@ -215,7 +215,7 @@ std::optional<Failure> ApplyRefund(const Request& request, Order& order) {
   if (request.kind == Kind::kRefund) {
     return RefundAmount(request.amount, order);
   }
-  // An order that is refunded in one step keeps the form that release 98848d7 gave it.
+  // This is the form that release 98848d7 gave an order that is refunded in one step.
   if (RefundsRest(request) && request.restocking_fee == 0 && !HasRefunds(order)) {
     order.state = OrderState::kClosed;
     return std::nullopt;
@@ -230,6 +230,14 @@ std::optional<Failure> ApplyRefund(const Request& request, Order& order) {
     order.state = OrderState::kClosed;
   }
   return PayBack(before.left - SumOrder(order).left, request.restocking_fee, order);
+}
+
+void ShowFullRefund(Kind last, Order& order) {
+  if (order.state == OrderState::kClosed && (last == Kind::kCancel || last == Kind::kReturn) &&
+      order.restocking_fee == 0 && !HasRefunds(order)) {
+    MarkRest(order);
+    order.refunded = order.total;
+  }
 }
 
 std::optional<Failure> MarkParts(const std::vector<LinePart>& parts, std::vector<Line>& lines) {

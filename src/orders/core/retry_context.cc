@@ -11,7 +11,6 @@
 namespace holdfast::orders {
 namespace {
 
-constexpr int kAttemptsMax = 40;
 constexpr std::size_t kAttemptsKept = 16;
 
 std::string FormatCondition(const Write& write) {
@@ -40,6 +39,8 @@ std::string FormatCondition(const Write& write) {
 void DescribeTarget(const StoreRequest& request, const StoreResponse& response, Attempt& attempt) {
   if (const auto* key = std::get_if<Key>(&request)) {
     attempt.key = FormatKey(*key);
+  } else if (const auto* batch = std::get_if<BatchRead>(&request)) {
+    attempt.key = NameOf(batch->table);
   } else if (const auto* query = std::get_if<PageQuery>(&request)) {
     attempt.key = NameOf(query->table);
   } else {
@@ -107,7 +108,7 @@ Task<StoreResult> RetryContext::SendAfter(Cause cause, const std::vector<Write>&
 Task<bool> RetryContext::BackOff(StoreOutcome outcome, int attempts_made) {
   const Backoff backoff = BackoffAfter(outcome, attempts_made);
   const Duration pause = backoff.min + env_.RandomDuration(backoff.jitter);
-  if (attempts_made >= kAttemptsMax || env_.MonotonicNow() + pause >= deadline_) {
+  if (attempts_made >= attempts_max_ || env_.MonotonicNow() + pause >= deadline_) {
     co_return false;
   }
   co_await env_.Pause(pause);

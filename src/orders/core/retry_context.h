@@ -34,11 +34,16 @@ struct Attempt {
 // deadline, which starts at construction.
 class RetryContext {
  public:
+  static constexpr int kAttemptsMax = 40;
+
   explicit RetryContext(StoreClient& store) : RetryContext(store, store.retry_timeout()) {}
   RetryContext(StoreClient& store, Duration timeout)
       : store_(store), env_(store.env()), deadline_(env_.MonotonicNow() + timeout) {}
 
   StoreClient& store() const { return store_; }
+  BootTime deadline() const { return deadline_; }
+  // Limits the attempts at each later request.
+  void SetAttemptsMax(int attempts) { attempts_max_ = attempts; }
   // Sets the operation id and the trace context that log lines carry.
   void SetLogContext(const std::string& operation, const std::string& traceparent);
 
@@ -72,6 +77,7 @@ class RetryContext {
   StoreClient& store_;
   Environment& env_;
   const BootTime deadline_;
+  int attempts_max_ = kAttemptsMax;
   std::string operation_ = "-";
   std::string traceparent_ = "-";
   std::vector<Attempt> attempts_;

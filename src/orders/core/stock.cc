@@ -3,11 +3,24 @@
 
 #include <algorithm>
 
+#include "common/base/errors.h"
+
 namespace holdfast::orders {
 namespace {
 
 constexpr Duration kItemCacheTtl = Seconds(10);
 constexpr std::size_t kCachedItemsMax = 100'000;
+
+StoreRequest MakeShardsRead(const std::string& item, std::int64_t first, std::int64_t end) {
+  if (end == first + 1) {
+    return ShardKey(item, first);
+  }
+  BatchRead batch{Table::kStock};
+  for (std::int64_t shard = first; shard < end; ++shard) {
+    batch.ids.push_back(ShardKey(item, shard).id);
+  }
+  return batch;
+}
 
 }  // namespace
 
@@ -54,23 +67,32 @@ Task<Result<Item>> StockReader::ReadCachedItem(RetryContext& retry, const std::s
 
 Task<Result<Stock>> StockReader::ReadStock(RetryContext& retry, Cause cause,
                                            const std::string& name) {
-  const Result<Record> first = co_await retry.Read(cause, ShardKey(name, 0));
-  if (!first.ok()) {
-    co_return first.error();
+  const auto cached = cache_.find(name);
+  Stock stock{.item = cached == cache_.end() ? Item{.shards = 1} : cached->second.item};
+  // Shard 0 may say that there are more shards than the cache knew.
+  while (std::ssize(stock.shards) < stock.item.shards) {
+    const std::int64_t first = std::ssize(stock.shards);
+    const StoreRequest request = MakeShardsRead(name, first, stock.item.shards);
+    stock.shards.resize(static_cast<std::size_t>(stock.item.shards));
+    const StoreResult result = co_await retry.Send(cause, request);
+    if (!result.done()) {
+      co_return result.error();
+    }
+    const Record missing;
+    const Record* shard_0 = &missing;
+    for (const Record& record : result.response.records) {
+      const auto number = static_cast<std::size_t>(SplitKey(GetText(record, kId)).second);
+      if (number >= stock.shards.size()) {
+        co_return UnavailableError("the store returned a record that was not requested");
+      }
+      stock.shards[number] = ParseShard(record);
+      shard_0 = number == 0 ? &record : shard_0;
+    }
+    if (first == 0) {
+      stock.item = ParseAndCache(name, *shard_0);
+    }
   }
-  Stock stock{.item = ParseAndCache(name, *first)};
-  stock.shards.push_back(ParseShard(*first));
-  std::vector<Key> keys;
-  for (std::int64_t shard = 1; shard < stock.item.shards; ++shard) {
-    keys.push_back(ShardKey(name, shard));
-  }
-  const Result<std::vector<Record>> others = co_await retry.ReadAll(cause, keys);
-  if (!others.ok()) {
-    co_return others.error();
-  }
-  for (const Record& record : *others) {
-    stock.shards.push_back(ParseShard(record));
-  }
+  stock.shards.resize(static_cast<std::size_t>(std::max<std::int64_t>(1, stock.item.shards)));
   co_return stock;
 }
 
@@ -106,12 +128,6 @@ std::vector<Allocation> SpreadUnits(std::int64_t quantity, std::int64_t shards,
     parts.push_back({(first + i) % shards, quantity / shards + (i < quantity % shards ? 1 : 0)});
   }
   return parts;
-}
-
-bool NoUnitsAdded(const Stock& first, const Stock& second) {
-  return std::equal(first.shards.begin(), first.shards.end(), second.shards.begin(),
-                    second.shards.end(),
-                    [](const Shard& a, const Shard& b) { return a.rev == b.rev; });
 }
 
 }  // namespace holdfast::orders

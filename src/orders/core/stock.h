@@ -37,7 +37,7 @@ class StockReader {
   // that a request is not refused because of a currency that has been replaced.
   Task<Result<Item>> ReadCachedItem(RetryContext& retry, const std::string& name,
                                     std::string_view currency);
-  // Reads an item and all of its shards from the store.
+  // Reads an item and all of its shards from the store, in one request if it knows their number.
   Task<Result<Stock>> ReadStock(RetryContext& retry, Cause cause, const std::string& name);
   // Removes an item from the cache.
   void Invalidate(const std::string& name) { cache_.erase(name); }
@@ -61,10 +61,5 @@ std::vector<Allocation> AllocateUnits(const Stock& stock, std::int64_t quantity,
                                       std::int64_t first);
 // Divides `quantity` evenly among the shards. The remainder goes to the shards from `first` on.
 std::vector<Allocation> SpreadUnits(std::int64_t quantity, std::int64_t shards, std::int64_t first);
-
-// Compares two rounds of reads, and returns true if no shard gained units between them. In that
-// case there was a moment between the rounds at which the item had no more units than the first
-// round counted, which justifies "out of stock".
-bool NoUnitsAdded(const Stock& first, const Stock& second);
 
 }  // namespace holdfast::orders

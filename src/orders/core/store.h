@@ -62,6 +62,13 @@ struct Key {
   std::string row = {};  // The sort key, which only audit rows and movements have.
 };
 
+// Requests consistent reads of up to 100 records of one table. The response has those that exist,
+// in any order.
+struct BatchRead {
+  Table table = Table::kStock;
+  std::vector<std::string> ids = {};
+};
+
 // Requests one page of a partition in sort order. Without a partition it scans the whole table in
 // no particular order.
 struct PageQuery {
@@ -104,7 +111,7 @@ struct Write {
 // condition is what keeps the transaction from being applied twice.
 using Transaction = std::vector<Write>;
 
-using StoreRequest = std::variant<Key, PageQuery, Write, Transaction>;
+using StoreRequest = std::variant<Key, BatchRead, PageQuery, Write, Transaction>;
 
 // What the store reported about a request.
 enum class StoreStatus {

@@ -22,7 +22,7 @@
 //     a caller that repeats the request, or the background reconciler. After an hour the reconciler
 //     uses Fail() instead of Commit().
 //
-// The embedded store has a shortcut, which CommitUnstored() explains.
+// Some operations first try a shortcut, which CommitUnstored() explains.
 //
 // These are rules O3, O5 to O7 and O14 in docs/internals/protocols/orders.md.
 #include "orders/core/unknown_outcome.h"
@@ -44,7 +44,7 @@ namespace {
 // Role::kHome selects the writes of the region that takes orders, as opposed to its mirror.
 // `is_new` tells the store that a record cannot exist yet, which saves it a lookup.
 Transaction MakeCommitTransaction(Write guard, const Operation& committed, const Effect& effect,
-                                  const Seal& seal) {
+                                  const CommitChain::Link& link, const Seal& seal) {
   const LedgerEntry& entry = effect.entry;
   const EntryWrites records(entry, committed.entry, seal, Role::kHome);
   Transaction writes;
@@ -52,11 +52,21 @@ Transaction MakeCommitTransaction(Write guard, const Operation& committed, const
   writes.push_back(std::move(guard));
   records.AddStock(effect.basis, writes);
   if (entry.order.has_value()) {
-    writes.emplace_back(records.Order(effect.basis.operations)).is_new = entry.seq() == 1;
+    Write& order = writes.emplace_back(records.Order(effect.basis.operations));
+    order.is_new = entry.seq() == 1;
+    if (!order.is_new && entry.order->state == OrderState::kHeld) {
+      // An update keeps the claims of other requests, which may arrive at any moment (rule O25).
+      order.replace = false;
+      order.remove = {kAttention};
+    }
   }
   writes.emplace_back(records.Ledger()).is_new = true;
   writes.emplace_back(records.Event()).is_new = true;
   SetUnlessEmpty(writes.back().set, "traceparent", committed.traceparent);
+  if (link.operations.has_value()) {
+    writes.back().set.Set(kFollows, values::String(*link.operations));
+  }
+  AddChecks(effect.basis.checks, writes);
   return writes;
 }
 
@@ -64,17 +74,18 @@ Transaction MakeCommitTransaction(Write guard, const Operation& committed, const
 
 // `actor` identifies this instance of the service in the records that it writes.
 OutcomeResolver::OutcomeResolver(Operation operation, const std::string& actor, RetryContext& retry,
-                                 StoreClient& store, Metrics& metrics)
+                                 CommitChain& chain, Metrics& metrics)
     : operation_(std::move(operation)),
       actor_(actor),
       retry_(retry),
-      store_(store),
+      store_(retry.store()),
+      chain_(chain),
       metrics_(metrics) {
   HF_CHECK(operation_.state != State::kReconciling, "RECONCILING is only shown, never stored");
 }
 
-// The shortcut of the embedded store. The guard is "this key has no record", so a late copy does
-// nothing once the operation has been stored in any state.
+// The shortcut. The guard is "this key has no record", so a late copy does nothing once the
+// operation has been stored in any state.
 Task<StoreOutcome> OutcomeResolver::CommitUnstored(const Effect& effect) {
   Operation committed = MakeEnded(State::kCommitted);
   committed.entry = ToJson(effect.entry);
@@ -121,10 +132,16 @@ Task<StoreResult> OutcomeResolver::SendCommit(Write guard, const Operation& comm
   for (const StockChange& change : effect.entry.changes) {
     HF_CHECK(change.by.imbalance() == 0, "a plan neither creates nor loses units");
   }
-  Transaction writes = MakeCommitTransaction(std::move(guard), committed, effect, store_.seal());
+  const CommitChain::Link link = chain_.Take();
+  Transaction writes =
+      MakeCommitTransaction(std::move(guard), committed, effect, link, store_.seal());
   const std::vector<Write> movements = AddMovements(effect.entry, store_.seal(), writes);
   const StoreRequest transaction = std::move(writes);
-  co_return co_await retry_.SendAfter(Cause::kCommit, movements, transaction);
+  StoreResult result = co_await retry_.SendAfter(Cause::kCommit, movements, transaction);
+  if (!result.done()) {
+    chain_.GiveBack(link);
+  }
+  co_return result;
 }
 
 // Step 1, for an operation that cannot succeed or is given up.

@@ -6,7 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "orders/core/planner.h"
+#include "orders/core/commit_chain.h"
+#include "orders/core/plan.h"
 #include "orders/core/retry_context.h"
 
 namespace holdfast::orders {
@@ -17,8 +18,10 @@ class OutcomeResolver {
  public:
   // `actor` is stored as who ended the operation. It and `retry` must outlive this object.
   OutcomeResolver(Operation operation, const std::string& actor, RetryContext& retry,
-                  StoreClient& store, Metrics& metrics);
+                  CommitChain& chain, Metrics& metrics);
 
+  // May be called until the operation is stored.
+  void SetArrival(const Arrival& arrival) { operation_.arrival = arrival; }
   // Tries to commit an operation that has not been stored, if its key has no record (rule O14).
   // Unless that is done, the caller must store the operation as PENDING and go on as usual.
   Task<StoreOutcome> CommitUnstored(const Effect& effect);
@@ -51,6 +54,7 @@ class OutcomeResolver {
   const std::string& actor_;
   RetryContext& retry_;
   StoreClient& store_;
+  CommitChain& chain_;
   Metrics& metrics_;
   std::string last_error_;
   bool ended_here_ = false;

@@ -87,6 +87,9 @@ Write BeginWrite(const Operation& operation, const Seal& seal) {
   } else {
     record.Set("request", values::String(operation.request));
     SetOpen(record, seal, operation.id, operation.begun);
+    if (operation.arrival.has_value()) {
+      record.Set(kArrival, values::String(ToJson(*operation.arrival)));
+    }
   }
   return write;
 }
@@ -106,6 +109,9 @@ Write EndWrite(const Operation& operation, const Seal& seal) {
   if (commits) {
     // Each stored kilobyte costs money, and the entry has the same information.
     write.remove.push_back("request");
+  }
+  if (operation.arrival.has_value()) {
+    write.remove.push_back(kArrival);
   }
   if (Planted(commits ? Bug::kTokenIsOnlyGuard : Bug::kBlindExpiry)) {
     write.conditions.clear();
@@ -210,16 +216,23 @@ void EntryWrites::AddStock(const PlanBasis& basis, Transaction& writes) const {
   // Units must not be added to an item that has been removed since the plan (rule O21).
   bool checks_revision = role_ == Role::kHome && basis.item.exists() && !defines && !counts &&
                          !Planted(Bug::kReceiptIgnoresRemoval);
+  const Kind kind = entry_.kind;
+  const bool resets = kind == Kind::kCount || kind == Kind::kRemove;
+  const bool corrects =
+      resets || kind == Kind::kReceive || kind == Kind::kAdjust || kind == Kind::kReturn;
   for (const StockChange& change : entry_.changes) {
     Write write = CounterWrite(change, 1);
+    SetUnlessZero(write.add, kCorrections, corrects ? 1 : 0);
+    SetUnlessZero(write.add, kResets, resets ? 1 : 0);
     if (change.by.available < 0 && role_ == Role::kHome) {
       write.conditions.push_back(
           {"available", Condition::Op::kAtLeast, values::Number(-change.by.available)});
     }
     if (counts) {
       // A return that is written off lowers `received`, and could hide a receipt without
-      // `returned`.
+      // `returned`. Release 0.3.0, which may share the tables, does not count its corrections.
       const Shard& read = basis.shards.at(static_cast<std::size_t>(change.shard));
+      write.conditions.push_back(NumberIs(kCorrections, read.corrections));
       write.conditions.push_back(NumberIs("received", read.counts.received));
       write.conditions.push_back(NumberIs("returned", read.counts.returned));
       if (entry_.kind == Kind::kRemove) {
@@ -239,10 +252,28 @@ void EntryWrites::AddStock(const PlanBasis& basis, Transaction& writes) const {
     writes.push_back(std::move(write));
   }
   if (checks_revision) {
-    // The entry does not change shard 0, so this write only carries the condition.
-    writes.push_back({.key = ShardKey(basis.item.name, 0),
-                      .add = {{"entries", values::Number(0)}},
-                      .conditions = {NumberIs("revision", basis.item.revision)}});
+    writes.push_back(
+        ShardCheck(ShardKey(basis.item.name, 0), NumberIs("revision", basis.item.revision)));
+  }
+}
+
+Write ShardCheck(Key shard, Condition condition) {
+  return {.key = std::move(shard),
+          .add = {{"entries", values::Number(0)}},
+          .conditions = {std::move(condition)}};
+}
+
+void AddChecks(const std::vector<Write>& checks, Transaction& writes) {
+  for (const Write& check : checks) {
+    const auto same = std::find_if(writes.begin(), writes.end(), [&](const Write& write) {
+      return write.key.table == check.key.table && write.key.id == check.key.id;
+    });
+    if (same != writes.end()) {
+      same->conditions.insert(same->conditions.end(), check.conditions.begin(),
+                              check.conditions.end());
+    } else if (writes.size() < kActionsMax) {
+      writes.push_back(check);
+    }
   }
 }
 
@@ -268,6 +299,8 @@ Write ShardWrite(const Item& item, std::int64_t number, const Shard& shard) {
   for (const auto& [name, member] : Counts::Members()) {
     write.set.Set(name, values::Number(shard.counts.*member));
   }
+  SetUnlessZero(write.set, kCorrections, shard.corrections);
+  SetUnlessZero(write.set, kResets, shard.resets);
   if (number == 0 && item.shards > 0) {
     SetItem(write.set, item);
   }

@@ -37,7 +37,16 @@ struct PlanBasis {
   Item item = {};                            // For an entry that adds units, or defines an item.
   std::vector<Shard> shards = {};            // For a count or a removal.
   std::vector<std::string> operations = {};  // The ids of the order's earlier operations.
+  // Further conditions. Each is a write that changes nothing, unless the transaction writes its
+  // record anyway.
+  std::vector<Write> checks = {};
 };
+
+// Returns a write that only requires `condition` of a shard.
+Write ShardCheck(Key shard, Condition condition);
+// Adds the conditions of `checks` to `writes`. One that needs an action of its own is left out if
+// the transaction is full.
+void AddChecks(const std::vector<Write>& checks, Transaction& writes);
 
 // Builds the records of one entry. For the role kMirror they are not unfinished work, and units are
 // taken without a check. The arguments must outlive this object.

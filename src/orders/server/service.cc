@@ -219,6 +219,15 @@ Status Serve(const Config& config, const std::function<void(const std::string&)>
   if (config.check_every > Duration(0)) {
     background.Add(service.checker().CheckStockForever(service.schedule(), config.check_every));
   }
+  const auto is_file = [](const DestinationConfig& destination) {
+    return !fetch::LooksLikeUrl(destination.remote.address);
+  };
+  if (home && config.store != "embedded" &&
+      std::any_of(config.destinations.begin(), config.destinations.end(), is_file)) {
+    log::Warning(
+        "if several instances share these tables, the event file of each has only some of the "
+        "events: read all of these files, and pass them all to `recover --from`");
+  }
   if (home && service.store().seal().expiry_paused) {
     log::Warning(
         "earlier reservations do not expire, because this store was restored or promoted: run "

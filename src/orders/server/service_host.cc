@@ -53,6 +53,9 @@ Result<std::unique_ptr<ServiceHost>> ServiceHost::Open(Config config, Purpose pu
     HF_ASSIGN_OR_RETURN(const Destinations stored, host->loop_.Run(ReadDestinations(retry)));
     HF_RETURN_IF_ERROR(CheckNotRenamed(config.destinations, stored.registered));
   }
+  if (purpose <= Purpose::kChange && config.service.role == Role::kHome) {
+    host->loop_.Run(host->service_->operations().StartChain());
+  }
   if (host->faulty_.has_value()) {
     host->faulty_->Set(*config.faults);  // They begin only now, so that the start succeeds.
   }

@@ -1,9 +1,11 @@
 // Encodes store requests as DynamoDB requests.
+#include <deque>
 #include <set>
 
 #include <fmt/format.h>
 
 #include "common/base/id.h"
+#include "common/base/log.h"
 #include "dynamodb/protocol/value_json.h"
 #include "orders/core/records.h"
 #include "orders/store/dynamo_store.h"
@@ -127,6 +129,16 @@ const char* Encode(const Key& key, const std::string& prefix, JsonOut& out) {
   return "GetItem";
 }
 
+const char* Encode(const BatchRead& batch, const std::string& prefix, JsonOut& out) {
+  std::vector<Verbatim> keys;
+  for (const std::string& id : batch.ids) {
+    keys.push_back(EncodeRecord(WithKey({batch.table, id})));
+  }
+  const Verbatim reads = JsonOut()("Keys", keys)("ConsistentRead", true).Nested();
+  out("RequestItems", JsonOut()(TableName(prefix, batch.table), reads).Nested());
+  return "BatchGetItem";
+}
+
 const char* Encode(const PageQuery& query, const std::string& prefix, JsonOut& out) {
   out("TableName", TableName(prefix, query.table))("Limit", query.limit);
   query.index == Index::kNone ? out("ConsistentRead", true) : out("IndexName", query.index);
@@ -166,10 +178,35 @@ DynamoRequest EncodeRequest(const StoreRequest& request, const std::string& pref
 }
 
 Task<StoreResponse> DynamoStore::Send(const StoreRequest& request) {
+  const auto* batch = std::get_if<BatchRead>(&request);
+  if (batch != nullptr && batches_denied_) {
+    co_return co_await ReadSeparately(*batch);
+  }
   const bool writes =
       std::holds_alternative<Write>(request) || std::holds_alternative<Transaction>(request);
   const DynamoResponse reply = co_await transport_.Call(EncodeRequest(request, prefix_));
-  co_return DecodeResponse(reply, writes);
+  StoreResponse response = DecodeResponse(reply, writes);
+  if (batch == nullptr || !response.text.starts_with("AccessDeniedException")) {
+    co_return response;
+  }
+  // The IAM policy of release 0.3.0 does not have this action.
+  StoreResponse separate = co_await ReadSeparately(*batch);
+  if (separate.status == StoreStatus::kDone && !std::exchange(batches_denied_, true)) {
+    log::Warning(
+        "reading shards one by one: allow dynamodb:BatchGetItem and restart the service why={}",
+        Quoted(response.text));
+  }
+  co_return separate;
+}
+
+Task<StoreResponse> DynamoStore::ReadSeparately(const BatchRead& batch) {
+  std::deque<StoreRequest> requests;
+  std::vector<Task<StoreResponse>> reads;
+  for (const std::string& id : batch.ids) {
+    reads.push_back(Send(requests.emplace_back(Key{batch.table, id})));
+  }
+  std::vector<StoreResponse> responses = co_await All(reads);
+  co_return MergeReads(std::move(responses));
 }
 
 }  // namespace holdfast::orders

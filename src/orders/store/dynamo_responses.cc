@@ -147,18 +147,36 @@ void ReadCapacity(const Json& json, bool writes, StoreResponse& response) {
   }
 }
 
+bool AddBatchItems(const JsonObject& by_table, std::vector<const JsonObject*>& items) {
+  for (const auto& [table, json] : by_table.members) {
+    const JsonArray* found = json.As<JsonArray>();
+    if (found == nullptr) {
+      return false;
+    }
+    for (const Json& item : *found) {
+      items.push_back(item.As<JsonObject>());
+    }
+  }
+  return std::find(items.begin(), items.end(), nullptr) == items.end();
+}
+
 void ReadSuccess(const Json& json, bool writes, StoreResponse& response) {
   const JsonObject* item = nullptr;
   const JsonObject* last = nullptr;
   std::vector<const JsonObject*> items;
   std::vector<Record> next;
+  const JsonObject* by_table = nullptr;
+  const JsonObject* unprocessed = nullptr;
   const bool well_formed = JsonIn(json)
+                               .Maybe("Responses", by_table)
+                               .Maybe("UnprocessedKeys", unprocessed)
                                .Maybe("Item", item)
                                .Maybe("Items", items)
                                .Maybe("LastEvaluatedKey", last)
                                .status()
                                .ok() &&
                            AddRecord(item, response.records) && AddRecord(last, next) &&
+                           (by_table == nullptr || AddBatchItems(*by_table, items)) &&
                            std::all_of(items.begin(), items.end(), [&](const JsonObject* one) {
                              return AddRecord(one, response.records);
                            });
@@ -167,6 +185,11 @@ void ReadSuccess(const Json& json, bool writes, StoreResponse& response) {
     return;
   }
   response.status = StoreStatus::kDone;
+  if (unprocessed != nullptr && !unprocessed->members.empty()) {
+    // A record that was left out must not be taken for one that does not exist.
+    response.status = StoreStatus::kThrottled;
+    response.text = "UnprocessedKeys: the store has read only a part of the batch";
+  }
   response.next = next.empty() ? Record() : std::move(next.front());
   const Json* consumed = json.As<JsonObject>()->Find("ConsumedCapacity");
   if (const JsonArray* tables = consumed == nullptr ? nullptr : consumed->As<JsonArray>()) {
@@ -196,6 +219,18 @@ StoreResponse DecodeResponse(const DynamoResponse& reply, bool is_write) {
     ReadError(*json, reply.status, response);
   }
   return response;
+}
+
+StoreResponse MergeReads(std::vector<StoreResponse> reads) {
+  StoreResponse merged;
+  for (StoreResponse& read : reads) {
+    if (read.status != StoreStatus::kDone) {
+      return std::move(read);
+    }
+    std::move(read.records.begin(), read.records.end(), std::back_inserter(merged.records));
+    merged.capacity.insert(merged.capacity.end(), read.capacity.begin(), read.capacity.end());
+  }
+  return merged;
 }
 
 }  // namespace holdfast::orders

@@ -4,6 +4,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "orders/core/json.h"
 #include "orders/core/store.h"
@@ -42,6 +43,8 @@ inline std::string TableName(const std::string& prefix, Table table) {
 DynamoRequest EncodeRequest(const StoreRequest& request, const std::string& prefix);
 // Decodes a response. The text of an error starts with DynamoDB's exception type.
 StoreResponse DecodeResponse(const DynamoResponse& reply, bool is_write);
+// Makes the response to a BatchRead from those to its single reads.
+StoreResponse MergeReads(std::vector<StoreResponse> reads);
 
 // Encodes a record in DynamoDB's typed JSON, such as {"pk":{"S":"a"}}.
 Verbatim EncodeRecord(const Record& record);
@@ -53,8 +56,11 @@ class DynamoStore final : public Store {
   Task<StoreResponse> Send(const StoreRequest& request) override;
 
  private:
+  Task<StoreResponse> ReadSeparately(const BatchRead& batch);
+
   DynamoTransport& transport_;
   const std::string prefix_;
+  bool batches_denied_ = false;
 };
 
 }  // namespace holdfast::orders

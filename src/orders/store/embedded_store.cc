@@ -112,6 +112,12 @@ Task<StoreResponse> EmbeddedStore::Send(const StoreRequest& request) {
   const Promise<StoreResponse> response;
   if (const auto* key = std::get_if<Key>(&request)) {
     response.Keep(Find(*key));
+  } else if (const auto* batch = std::get_if<BatchRead>(&request)) {
+    std::vector<StoreResponse> reads;
+    for (const std::string& id : batch->ids) {
+      reads.push_back(Find(Key{batch->table, id}));
+    }
+    response.Keep(MergeReads(std::move(reads)));
   } else if (const auto* query = std::get_if<PageQuery>(&request)) {
     // Pages are read at the end of the turn, so that a scan does not block other requests.
     queries_.emplace_back(response, *query);

@@ -6,7 +6,7 @@ namespace holdfast::orders {
 namespace {
 
 // Applies the events of --from to tables that are about to be recovered with `seal`.
-Result<ImportedEvents> RollForward(ServiceHost& host, const Seal& seal, EventSource& source) {
+Result<ImportedEvents> RollForward(ServiceHost& host, const Seal& seal, EventSources& source) {
   OrderService& service = host.service();
   const Status begun = host.loop().Run(BeginRollForward(service.store(), service.checker(), seal));
   return begun.ok() ? source.ApplyTo(host) : begun.error();
@@ -16,8 +16,8 @@ Result<ImportedEvents> RollForward(ServiceHost& host, const Seal& seal, EventSou
 int RunRecovery(const cli::Invocation& invocation, const ServiceOptions& options, Config& config,
                 RecoveryOptions recovery) {
   config.service.role = options.mirror ? Role::kMirror : Role::kHome;
-  EventSource source;
-  const Status readable = options.from.empty() ? Status() : source.Open(options);
+  EventSources source;
+  const Status readable = source.Open(options);
   if (!readable.ok()) {
     return Fail(invocation, readable.error());
   }
@@ -59,7 +59,11 @@ int RunRecovery(const cli::Invocation& invocation, const ServiceOptions& options
   const Seal& sealed = service.store().seal();
   out.Maybe("epoch", sealed.epoch).Maybe("expiry_paused", sealed.expiry_paused);
   out.Maybe("restored_operations", report->restored);
-  return Show(invocation, out.Take(), events->complete() ? cli::kDone : cli::kNotAcquired);
+  const std::vector<std::string> doubts = events->ListDoubts();
+  for (const std::string& doubt : doubts) {
+    cli::PrintNotice("warning: the roll forward is incomplete, because " + doubt);
+  }
+  return Show(invocation, out.Take(), doubts.empty() ? cli::kDone : cli::kNotAcquired);
 }
 
 int RunRepair(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
@@ -100,13 +104,13 @@ void AddRecoveryCommands(cli::CommandLine& line, const std::shared_ptr<ServiceOp
           "event id is reused, and pause the expiry of reservations. Stop its services first.",
           RunRecover);
   options->source
-      .AddAccessFlagsTo(recover.Path(
-          "--from", options->from,
-          "Roll forward from this source. It is a file of events, or a mirror: the URL of its "
-          "service, its data directory, or its .toml file"))
+      .AddAccessFlagsTo(recover.Paths(
+          "SOURCE,--from", options->from,
+          "Roll forward from these sources, in any order. Each is a file of events, plain or gzip, "
+          "or a mirror: the URL of its service, its data directory, or its .toml file"))
       .Flag("--accept-flaws", options->accept, accept_help)
       .Flag("--mirror", options->mirror, mirror_help)
-      .Example("holdfast-orders recover --data-dir restored --from events.jsonl")
+      .Example("holdfast-orders recover --data-dir restored --from events.jsonl*")
       .Exits({cli::kDamaged, cli::kNotAcquired});
   add("promote",
       "Make a mirror the home after its home is lost. This begins a new epoch and pauses the "

@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "orders/core/recovery.h"
 #include "orders/core/seal_access.h"
 #include "orders/server/service.h"
@@ -32,7 +33,7 @@ int RunFollow(const cli::Invocation& invocation, const ServiceOptions& options, 
   if (options.from.empty()) {
     return RunServe(invocation, options, config);
   }
-  EventSource source;
+  EventSources source;
   const Status opened = source.Open(options);
   if (!opened.ok()) {
     return Fail(invocation, opened.error());
@@ -42,8 +43,9 @@ int RunFollow(const cli::Invocation& invocation, const ServiceOptions& options, 
     return Fail(invocation, host.error());
   }
   const Result<ImportedEvents> counts = source.ApplyTo(**host);
+  // A mirror may be filled piece by piece, so a gap between orders is reported but is no failure.
   return counts.ok() ? Show(invocation, ToJson(*counts),
-                            counts->complete() ? cli::kDone : cli::kNotAcquired)
+                            counts->is_applied() ? cli::kDone : cli::kNotAcquired)
                      : Fail(invocation, counts.error());
 }
 
@@ -152,31 +154,34 @@ Result<Config> ConfigFlags::Load() {
   return LoadConfig(file_, flags_.Given());
 }
 
-Status EventSource::Open(const ServiceOptions& options) {
+Status EventSources::Open(const ServiceOptions& options) {
   std::error_code ignored;
-  const std::string& from = options.from;
-  if (fetch::LooksLikeUrl(from) || from.ends_with(".toml") ||
-      std::filesystem::exists(from + "/CURRENT", ignored)) {
-    Result<AdminClient> client = options.source.MakeClientFor(from);
-    if (!client.ok()) {
-      return client.error().WithContext("from");
+  for (const std::string& from : options.from) {
+    if (!fetch::LooksLikeUrl(from) && !from.ends_with(".toml") &&
+        !std::filesystem::exists(from + "/CURRENT", ignored)) {
+      HF_ASSIGN_OR_RETURN(EventFileReader file, EventFileReader::Open(from));
+      sources_.emplace_back(std::move(file));
+      continue;
     }
-    const Result<std::string> status = client->Get("/v1/status");
+    Result<AdminClient> client = options.source.MakeClientFor(from);
+    const Result<std::string> status = client.ok() ? client->Get("/v1/status") : client.error();
     if (!status.ok()) {
       return status.error().WithContext("from");
     }
-    store_.emplace(std::move(*client));
-    return {};
+    sources_.emplace_back(std::move(*client));
   }
-  path_ = from == "-" ? "/dev/stdin" : from;
-  file_.open(path_);
-  return file_ && !std::filesystem::is_directory(path_, ignored)
-             ? Status()
-             : InvalidArgument("from", "a file of events, or a store", "cannot read " + path_);
+  return {};
 }
 
-Result<ImportedEvents> EventSource::ApplyTo(ServiceHost& host) {
-  return store_.has_value() ? ImportLedger(host, *store_) : ImportEventFile(host, file_, path_);
+Result<ImportedEvents> EventSources::ApplyTo(ServiceHost& host) {
+  EventImport import(host);
+  HF_RETURN_IF_ERROR(import.Begin());
+  for (auto& source : sources_) {
+    auto* file = std::get_if<EventFileReader>(&source);
+    HF_RETURN_IF_ERROR(file != nullptr ? import.ApplyFile(*file)
+                                       : import.ApplyLedger(std::get<AdminClient>(source)));
+  }
+  return import.Finish();
 }
 
 cli::Verb AddServiceCommand(cli::CommandLine& line, const std::shared_ptr<ServiceOptions>& options,
@@ -210,10 +215,11 @@ void AddServiceCommands(cli::CommandLine& line) {
           "/v1/events, applies them to its own store, and serves reads.",
           {Group::kStore, Group::kListener}, RunFollow);
   options->source
-      .AddAccessFlagsTo(follow.Path(
-          "--from", options->from,
-          "Apply the events of this source and exit. It is a file of events (- is standard input), "
-          "or another store: the URL of its service, its data directory, or its .toml file"))
+      .AddAccessFlagsTo(follow.Paths(
+          "SOURCE,--from", options->from,
+          "Apply the events of these sources and exit. Each is a file of events, plain or gzip (- "
+          "is standard input), or another store: the URL of its service, its data directory, or "
+          "its .toml file"))
       .Example("holdfast-orders follow --data-dir mirror")
       .Exits({cli::kDamaged, cli::kNotAcquired});
   add("setup", "Create any missing tables and indexes.", {Group::kStore}, RunSetup)

@@ -2,10 +2,10 @@
 #pragma once
 
 #include <cstdint>
-#include <fstream>
 #include <memory>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "orders/admin/event_import.h"
@@ -16,8 +16,8 @@ namespace holdfast::orders {
 
 struct ServiceOptions {
   ConfigFlags settings;
-  std::string from;
-  AdminFlags source;  // How to reach the service that `from` names.
+  std::vector<std::string> from;
+  AdminFlags source;  // How to reach the services that `from` names.
   std::optional<std::uint64_t> lanes;
   bool upgrade = false;
   bool cloudformation = false;
@@ -33,17 +33,15 @@ cli::Verb AddServiceCommand(cli::CommandLine& line, const std::shared_ptr<Servic
 // Adds repair, recover and promote.
 void AddRecoveryCommands(cli::CommandLine& line, const std::shared_ptr<ServiceOptions>& options);
 
-// What --from names: a file of events, or another store.
-class EventSource {
+// What --from names: files of events, or other stores.
+class EventSources {
  public:
   // Call this before the target is opened, so that a mistyped source creates no store.
   Status Open(const ServiceOptions& options);
   Result<ImportedEvents> ApplyTo(ServiceHost& host);
 
  private:
-  std::optional<AdminClient> store_;
-  std::string path_;
-  std::ifstream file_;
+  std::vector<std::variant<EventFileReader, AdminClient>> sources_;
 };
 
 }  // namespace holdfast::orders
