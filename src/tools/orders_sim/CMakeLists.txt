@@ -3,7 +3,8 @@ if(NOT HOLDFAST_TESTS)
 endif()
 holdfast_module(orders_sim
   SOURCES destination_actors.cc
-          invariant_checker.cc memory_store.cc money_checker.cc restore_checker.cc simulation.cc workload.cc
+          invariant_checker.cc memory_store.cc money_checker.cc restore_checker.cc shop_actors.cc
+          shop_checker.cc simulation.cc workload.cc
   DEPS base keyspace orders orders_store scheduler values
   LIBS fmt::fmt
   TESTS carts_test.cc destinations_test.cc

@@ -65,6 +65,9 @@ void InvariantChecker::OnWrite(const std::vector<Key>& keys) {
       continue;
     }
     const Record after = home_->Peek(key);
+    if (key.table == Table::kOperations && after.empty()) {
+      continue;  // The write has only required that the record is absent.
+    }
     const Record before = std::exchange(tables_[key.table][key.id], after);
     history_.emplace_back(key, after);
     CheckRecord(key, before, after);
@@ -325,6 +328,11 @@ void InvariantChecker::OnEventSent(const Event& event) {
   Expect(event.seq == 1 || home_->Peek(before).Find(kLane) == nullptr ||
              (replayed_.contains(event.aggregateid) && acknowledged_.contains(before.id)),
          "an event goes out when the one before it is marked", event.id);
+  for (const std::string& earlier : event.follows.value_or(std::vector<std::string>())) {
+    // A roll forward may have undone an operation of an earlier epoch.
+    Expect(entries_.contains(earlier) || event.epoch < ParseSeal(home_->Peek(SealKey())).epoch,
+           "an event follows committed operations", event.id);
+  }
   const std::string payload = ToJson(event.payload);
   Expect(sent_.emplace(event.id, payload).first->second == payload, "an event id names one entry",
          event.id);

@@ -41,6 +41,14 @@ constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"revived-order", Bug::kRestoredOperationRuns, "a restore runs no request by itself"},
     {"ordered-removed", Bug::kRemovalIgnoresOrders, "a removed item was never ordered"},
     {"late-receipt", Bug::kReceiptIgnoresRemoval, "a removed item gets no units"},
+    {"late-count", Bug::kLateCountIgnoresSales, "every unit on sale is on the shelf"},
+    {"counted-twice", Bug::kLateReceiptIgnoresCount, "every unit on sale is on the shelf"},
+    {"lost-delivery", Bug::kLateCountIgnoresDelivery, "a count loses no delivery"},
+    {"expired-paid", Bug::kExpiryIgnoresClaims, "a buyer who has paid in time gets the units"},
+    {"earlier-cart", Bug::kCartRequestsOvertake, "a buyer gets the last cart"},
+    {"shipped-twice", Bug::kEventLacksKeyHash, "the warehouse ships an order once"},
+    {"remembered-no", Bug::kSoldOutFromMemory, "no unit is stranded"},
+    {"false-gap", Bug::kChainNamesUnfinished, "an event follows committed operations"},
 });
 
 // The result of one run, with the field names that sim::RunSeeds expects.

@@ -16,6 +16,7 @@
 #include "tools/orders_sim/destination_actors.h"
 #include "tools/orders_sim/invariant_checker.h"
 #include "tools/orders_sim/region.h"
+#include "tools/orders_sim/shop_actors.h"
 #include "tools/orders_sim/workload.h"
 
 namespace holdfast::orders {
@@ -25,6 +26,7 @@ constexpr Duration kFaultPhase = Seconds(60);
 // Every delayed request and event has arrived after this time.
 constexpr Duration kLongestDelay = Seconds(42);
 constexpr Duration kRecoveryTimeout = Seconds(1800);
+constexpr const char* kRandomCaller = "shop";
 
 // One machine, with its own clock and a service that may crash.
 struct Node {
@@ -83,8 +85,9 @@ class Simulation final : public Sink, public Peers {
   void Stop(Node& node);
   void Restart(Node& node);
   Task<> RunCaller(Duration begin, bool repeats);
+  Task<SubmitResult> Call(const KeyedRequest& keyed);
   Task<> Serve(OrderService& service, const KeyedRequest& keyed,
-               std::shared_ptr<Promise<bool>> ended);
+               std::shared_ptr<Promise<SubmitResult>> response);
   Task<> RunOperator(OrderService& service, Key open);
   Task<> CheckConsistency(OrderService& service);
   Task<> DeliverToMirror(std::shared_ptr<Event> event, std::shared_ptr<Promise<bool>> applied);
@@ -110,6 +113,9 @@ class Simulation final : public Sink, public Peers {
   Region* mirror_region_ = nullptr;
   InvariantChecker checker_{home_->store};
   Workload workload_{env_};
+  const bool has_shop_ = env_.OneIn(2);
+  ShopChecker shop_facts_{home_->store, checker_};
+  ShopActors shop_{env_, shop_facts_, [this](const KeyedRequest& keyed) { return Call(keyed); }};
   MemoryStore::Contents backup_ = home_->store.Dump();
   bool mirror_is_ahead_ = false;  // It may have entries that the home has lost.
   bool mirror_is_new_ = false;    // It was added later, and must be filled.
@@ -136,6 +142,7 @@ void Simulation::WatchHome() {
   home_->store.Watch([this](const std::vector<Key>& keys) {
     checker_.OnWrite(keys);
     destinations_.OnWrite(keys);
+    shop_facts_.OnWrite(keys);
   });
 }
 
@@ -164,6 +171,7 @@ void Simulation::Restart(Node& node) {
   settings_.seal = ParseSeal(home_->store.Peek(SealKey()));
   node.service = std::make_unique<OrderService>(settings_, home_->network, node.clock, this);
   OrderService& service = *node.service;
+  service.Spawn(service.operations().StartChain());
   service.Spawn(RefreshSealForever(service.store()));
   service.Spawn(ApplyRetentionForever(service.store(), service.settings(), service.schedule()));
   service.Spawn(service.reconciler().RunForever(service.schedule()));
@@ -189,34 +197,41 @@ Task<> Simulation::RunCaller(Duration begin, bool repeats) {
   if (!repeats || requests_.empty()) {
     // This text and the other ones that reach the tables are part of the recorded traces.
     const std::string key = fmt::format("request {}", requests_.size());
-    requests_.push_back({"shop", key, workload_.MakeRequest()});
+    requests_.push_back({kRandomCaller, key, workload_.MakeRequest()});
     requests_.back().request.note = key;
   }
   const KeyedRequest& keyed =
       repeats ? requests_[env_.Random() % requests_.size()] : requests_.back();
   for (std::int64_t tries = env_.Between(1, 5); tries > 0 && nodes_[0].service != nullptr;
        --tries) {
-    const auto ended = std::make_shared<Promise<bool>>();
-    env_.After(env_.RandomDuration(Seconds(12)), [ended] { ended->Keep(false); });
-    OrderService& service = AnyService();
-    service.Spawn(Serve(service, keyed, ended));
-    const bool responded = co_await ended->Wait();
-    tries = responded && !env_.OneIn(5) ? 0 : tries;
+    const SubmitResult result = co_await Call(keyed);
+    tries = result.code == SubmitResult::Code::kEnded && !env_.OneIn(5) ? 0 : tries;
     co_await env_.Pause(env_.RandomDuration(Seconds(6)));
   }
   co_return Done();
 }
 
+// Sends a request to any service. The outcome is unknown if no response comes in time.
+Task<SubmitResult> Simulation::Call(const KeyedRequest& keyed) {
+  const auto response = std::make_shared<Promise<SubmitResult>>();
+  env_.After(env_.RandomDuration(Seconds(12)), [response] { response->Keep(); });
+  if (nodes_[0].service != nullptr) {
+    OrderService& service = AnyService();
+    service.Spawn(Serve(service, keyed, response));
+  }
+  return response->Wait();
+}
+
 Task<> Simulation::Serve(OrderService& service, const KeyedRequest& keyed,
-                         std::shared_ptr<Promise<bool>> ended) {
+                         std::shared_ptr<Promise<SubmitResult>> response) {
   checker_.OnRequest(keyed);
   const SubmitResult result = co_await service.operations().Submit(keyed);
   checker_.OnResponse(keyed, result);
   const Result<LedgerEntry> entry = FromJson<LedgerEntry>(result.operation.entry);
-  if (entry.ok() && entry->order.has_value()) {
+  if (entry.ok() && entry->order.has_value() && keyed.principal == kRandomCaller) {
     workload_.Remember(*entry->order);
   }
-  ended->Keep(result.code == SubmitResult::Code::kEnded);
+  response->Keep(result);
   co_return Done();
 }
 
@@ -280,6 +295,7 @@ Task<> Simulation::CheckConsistency(OrderService& service) {
 Task<Delivery> Simulation::Deliver(const OutgoingEvent& outgoing) {
   const Event event = *FromJson<Event>(outgoing.text);
   checker_.OnEventSent(event);
+  shop_facts_.OnEvent(event);
   if (injecting_faults_ && env_.OneIn(5)) {
     co_return Delivery{env_.OneIn(6) ? Delivery::Code::kRefused : Delivery::Code::kFailed,
                        "a whim"};
@@ -339,6 +355,9 @@ void Simulation::RunWithFaults(Duration length) {
   for (std::int64_t callers = env_.Between(20, 70) * length / kFaultPhase; callers > 0; --callers) {
     const bool repeats = after_outage && env_.OneIn(3);
     callers_.Add(RunCaller(env_.RandomDuration(arrival_window), repeats));
+  }
+  if (has_shop_) {
+    shop_.Open(length, callers_);
   }
   for (const BootTime end = env_.MonotonicNow() + length; env_.MonotonicNow() < end;) {
     env_.Advance(env_.RandomDuration(Seconds(3)));
@@ -406,6 +425,7 @@ void Simulation::ReplaceHome(bool promote) {
   mirror_is_ahead_ = !promote && !rolls_forward;
   checker_.MoveTo(home_->store);
   destinations_.MoveTo(home_->store);
+  shop_facts_.MoveTo(home_->store);
   WatchHome();
   for (Node& node : nodes_) {
     Restart(node);
@@ -564,6 +584,7 @@ SimulationResult Simulation::Run() {
     }
   }
   AddHistoryToResult();
+  result_.counts["parcels shipped"] = shop_facts_.parcels();
   result_.digest = ToHex(Hash128(history_bytes_));
   result_.violation = checker_.violation();
   return result_;
