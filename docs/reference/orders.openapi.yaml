@@ -679,7 +679,7 @@ components:
         currency: {type: string}
         total: {type: integer, format: int64, minimum: 0, description: The sum of lines and charges. Refunds do not reduce it}
         refunded:
-          description: The sum of the refunds. No `refunded` is present if the whole order was refunded in one step without naming its parts or a fee
+          description: The sum of the refunds. If the whole order was refunded in one step, ledger entries of format 1 or of release 0.3.0 lack it
           type: integer
           format: int64
         allowance: {type: integer, format: int64, description: "The part of the refunds that was paid without goods, and that no return has used up"}
@@ -801,6 +801,8 @@ components:
         region: {type: string}
         epoch: {$ref: "#/components/schemas/Epoch"}
         schema_version: {type: integer, enum: [1, 2, 3], description: It is 1 unless the event has content that version 1 lacks}
+        key_hash: {type: string, pattern: "^[0-9a-f]{32}$", description: The first 32 digits of `aggregateid`. They stay the same if the request is repeated after a restore}
+        follows: {type: array, items: {$ref: "#/components/schemas/Id"}, description: "Operations that were committed earlier, by which `recover` finds missing events"}
         payload: {$ref: "#/components/schemas/Entry"}
     Request:
       description: >
@@ -816,7 +818,7 @@ components:
           type: string
           enum: [OUT_OF_STOCK, WRONG_STATE, EXPIRED, EXCEEDS_ORDER, AMBIGUOUS_LINE, INVALID_TOTAL, TOO_MANY_CHANGES,
                  TOO_MANY_SHARDS, BELOW_RESERVED, TOO_MANY_UNITS, WRONG_CURRENCY, TOO_LATE, GIVEN_UP,
-                 ITEM_ORDERED, ITEM_REMOVED]
+                 ITEM_ORDERED, ITEM_REMOVED, OVERTAKEN]
         detail: {type: string}
         item: {type: string}
     AuditRow:

@@ -10,14 +10,16 @@ namespace {
 // More would only conflict with each other on the shards of popular items.
 constexpr std::size_t kEventsAtOnce = 32;
 
+using Source = SourceCoverage::Source;
+
 }  // namespace
 
 Status EventImport::Begin() {
   return host_.loop().Run(coverage_.Begin(host_.service().store()));
 }
 
-Status EventImport::Record(const Event& event, ApplyResult result) {
-  return host_.loop().Run(coverage_.Add(host_.service().store(), event, result));
+Status EventImport::Record(const Event& event, ApplyResult result, Source source) {
+  return host_.loop().Run(coverage_.Add(host_.service().store(), event, result, source));
 }
 
 Status EventImport::ApplyFile(EventFileReader& file) {
@@ -37,7 +39,7 @@ Status EventImport::ApplyFile(EventFileReader& file) {
     if (*applied == ApplyResult::kTooEarly) {
       early_.emplace(std::pair(event.epoch, event.seq), ToJson(event));
     } else {
-      HF_RETURN_IF_ERROR(Record(event, *applied));
+      HF_RETURN_IF_ERROR(Record(event, *applied, Source::kFile));
     }
   }
   if (file.is_cut_off()) {
@@ -53,7 +55,7 @@ Result<ImportedEvents> EventImport::Finish() {
     if (!applied.ok()) {
       return applied.error().WithContext("event " + event.id);
     }
-    HF_RETURN_IF_ERROR(Record(event, *applied));
+    HF_RETURN_IF_ERROR(Record(event, *applied, Source::kFile));
   }
   return coverage_.GetReport();
 }
@@ -71,7 +73,7 @@ Result<ApplyResult> EventImport::ApplyAfterEarlier(const AdminClient& source, co
     }
     HF_ASSIGN_OR_RETURN(const ApplyResult applied, host_.loop().Run(mirror.Apply(earlier)));
     if (applied == ApplyResult::kApplied) {
-      HF_RETURN_IF_ERROR(Record(earlier, applied));
+      HF_RETURN_IF_ERROR(Record(earlier, applied, Source::kLedger));
     }
   }
   return host_.loop().Run(mirror.Apply(event));
@@ -91,7 +93,7 @@ Status EventImport::ApplyBatch(const AdminClient& source, const std::vector<Even
     if (!results[i].ok()) {
       return results[i].error().WithContext("event " + events[i].id);
     }
-    HF_RETURN_IF_ERROR(Record(events[i], *results[i]));
+    HF_RETURN_IF_ERROR(Record(events[i], *results[i], Source::kLedger));
   }
   return {};
 }

@@ -27,7 +27,7 @@ class EventImport {
   Result<ImportedEvents> Finish();
 
  private:
-  Status Record(const Event& event, ApplyResult result);
+  Status Record(const Event& event, ApplyResult result, SourceCoverage::Source source);
   Result<ApplyResult> ApplyAfterEarlier(const AdminClient& source, const Event& event);
   Status ApplyBatch(const AdminClient& source, const std::vector<Event>& events);
 

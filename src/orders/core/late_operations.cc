@@ -18,6 +18,8 @@ namespace {
 
 // The attribute of a held order that lists the key hashes of the requests that have claimed it.
 constexpr const char* kClaims = "claims";
+// It also counts the claims, including repeated ones, which puts its requests in order.
+constexpr const char* kClaimCount = "claim_count";
 // Claims stay until the hold ends, so this keeps the record small. Further requests make none.
 constexpr std::size_t kClaimsMax = kPartialSeqMax;
 
@@ -55,6 +57,11 @@ std::int64_t SumCorrections(const Stock& stock) {
   return sum;
 }
 
+// Release 0.3.0 does not count its corrections, but they change `received`.
+bool WasCorrected(const Arrival& arrival, const Stock& stock) {
+  return SumCorrections(stock) != arrival.corrections || stock.Sum().received != arrival.received;
+}
+
 // Returns shard 0 of each item whose units the request moves. `lines` are those of its order.
 std::vector<Key> ListMovedItems(const Request& request, const std::vector<Line>& lines) {
   std::set<std::string> items;
@@ -87,17 +94,18 @@ std::int64_t SumResets(const std::vector<Record>& shards) {
 }  // namespace
 
 Task<Result<Arrival>> ReadArrival(RetryContext& retry, StockReader& reader, const Request& request,
-                                  const std::string& key_hash, const Record& order) {
+                                  const Record& order, BootTime arrived) {
   HF_CHECK(!request.creates_order(), "a new order depends on nothing that it has found");
-  Arrival arrival{.at = retry.store().env().MonotonicNow()};
-  // An earlier attempt of the same request may have left a claim.
-  const std::vector<std::string>& claims = GetClaims(order);
-  arrival.claims = std::ssize(claims) - std::count(claims.begin(), claims.end(), key_hash);
+  Arrival arrival{.claims = GetNumber(order, kClaimCount), .at = arrived};
   if (request.kind == Kind::kCount || request.kind == Kind::kRemove) {
     const Result<Stock> stock = co_await reader.ReadStock(retry, Cause::kPlan, request.item);
     HF_CO_RETURN_IF_ERROR(stock);
     arrival.corrections = SumCorrections(*stock);
+    arrival.received = stock->Sum().received;
     arrival.sold = stock->Sum().sold;
+    // Orders do not read the stock, so they may have gone on while these reads were retried.
+    arrival.stale = arrival.sold > 0 && !retry.attempts().empty() &&
+                    retry.store().env().MonotonicNow() - arrived >= kSimultaneous;
     arrival.returned = stock->Sum().returned;
   } else if (MovesUnits(request)) {
     // A damaged order is left to the plan, which marks the operation for manual review.
@@ -119,6 +127,7 @@ bool NeedsClaim(const Request& request, const Record& order) {
 Write ClaimWrite(const std::string& order, const std::string& key_hash) {
   Write write{.key = OrderKey(order), .conditions = {TextIs("state", NameOf(OrderState::kHeld))}};
   write.add.Set(kClaims, {values::StringSet{{key_hash}}});
+  write.add.Set(kClaimCount, values::Number(1));
   return write;
 }
 
@@ -201,13 +210,15 @@ Task<Plan> RequireNotCounted(RetryContext& retry, const Operation& operation,
 
 std::optional<Failure> CheckNotCorrected(const Operation& operation, const Stock& stock,
                                          BootTime now) {
-  if (!operation.arrival.has_value()) {
+  if (!operation.arrival.has_value() || operation.arrival->stale) {
     return Failure{"OVERTAKEN",
-                   "an older release left this request pending, and did not store what the stock "
-                   "was then: send it again with a new key",
+                   fmt::format("the sales since this request arrived are unknown, because {}: look "
+                               "at the stock again",
+                               operation.arrival.has_value() ? "the store responded late"
+                                                             : "an older release left it pending"),
                    stock.item.name};
   }
-  if (SumCorrections(stock) == operation.arrival->corrections || !IsLate(operation, now) ||
+  if (!WasCorrected(*operation.arrival, stock) || !IsLate(operation, now) ||
       Planted(Bug::kLateCountIgnoresDelivery)) {
     return std::nullopt;
   }
@@ -225,7 +236,7 @@ std::int64_t GetUnitsLeft(const Operation& count, std::int64_t counted, const St
   const Counts now = stock.Sum();
   // `returned` counts cancellations, which undo a sale, and also returns, which the count replaces.
   // If there may be both, the lower result is the safe one.
-  const bool only_cancelled = SumCorrections(stock) == count.arrival->corrections;
+  const bool only_cancelled = !WasCorrected(*count.arrival, stock);
   const std::int64_t gone = now.sold - count.arrival->sold -
                             (only_cancelled ? now.returned - count.arrival->returned : 0);
   return std::max<std::int64_t>(0, counted - gone);

@@ -17,9 +17,9 @@ namespace holdfast::orders {
 inline constexpr Duration kSimultaneous = Seconds(1);
 
 // Reads what a request that creates no order must remember. `order` is the record of the order that
-// it changes, if any, and `key_hash` is the hash of its idempotency key.
+// it changes, if any, and `arrived` is when the service began to handle it.
 Task<Result<Arrival>> ReadArrival(RetryContext& retry, StockReader& reader, const Request& request,
-                                  const std::string& key_hash, const Record& order);
+                                  const Record& order, BootTime arrived);
 
 // ---- Reservations (rule O25).
 

@@ -340,18 +340,20 @@ struct Failure {
 
 // What a request found when it arrived, as far as its meaning depends on that (rule O24).
 struct Arrival {
-  std::int64_t claims = 0;  // The number of other requests that had claimed its reservation.
+  std::int64_t claims = 0;  // The number of claims on its reservation.
   // These are sums over the shards that it depends on.
   std::int64_t resets = 0;
   std::int64_t corrections = 0;
+  std::int64_t received = 0;
   std::int64_t sold = 0;
   std::int64_t returned = 0;
+  bool stale = false;  // The store has shown these sums only after a delay.
   // This is not stored, so only the request that began the operation has it.
   std::optional<BootTime> at = {};
   static void Fields(auto& self, auto& io) {
     io.Maybe("claims", self.claims).Maybe("resets", self.resets);
-    io.Maybe("corrections", self.corrections).Maybe("sold", self.sold);
-    io.Maybe("returned", self.returned);
+    io.Maybe("corrections", self.corrections).Maybe("received", self.received);
+    io.Maybe("sold", self.sold).Maybe("returned", self.returned).Maybe("stale", self.stale);
   }
 };
 

@@ -158,8 +158,8 @@ Task<Result<Operation>> OperationRunner::Admit(RetryContext& retry, OutcomeResol
     valid = co_await RequireFormat3(store_, "body", "this request");
   }
   if (valid.ok() && !request.creates_order()) {
-    const Key key = OperationKey(fresh.operation().id);
-    const Result<Arrival> arrival = co_await ReadArrival(retry, stock_, request, key.id, order);
+    const BootTime arrived = retry.deadline() - store_.retry_timeout();
+    const Result<Arrival> arrival = co_await ReadArrival(retry, stock_, request, order, arrived);
     HF_CO_RETURN_IF_ERROR(arrival);
     fresh.SetArrival(*arrival);
   }

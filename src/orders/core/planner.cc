@@ -73,6 +73,14 @@ Task<std::optional<Plan>> FindUnits(RetryContext& retry, StockReader& reader, St
   for (int round = 1;; ++round) {
     const Result<StockRounds::Round> read = co_await rounds.Read(retry, item);
     if (!read.ok()) {
+      // A round ends at the earliest deadline of its callers, so this one may still have time.
+      bool may_retry = read.error().code == ErrorCode::kUnavailable;
+      if (may_retry) {
+        may_retry = co_await retry.BackOff(StoreOutcome::kThrottled, round);
+      }
+      if (may_retry) {
+        continue;
+      }
       co_return read.error();
     }
     const Stock& stock = *read->stock;

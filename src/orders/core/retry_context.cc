@@ -141,6 +141,30 @@ Task<Result<std::vector<Record>>> RetryContext::ReadAll(Cause cause, const std::
   co_return records;
 }
 
+Task<Result<std::vector<Record>>> RetryContext::ReadBatch(Cause cause, BatchRead batch) {
+  std::vector<Record> records;
+  for (int number = 1;; ++number) {
+    const StoreRequest request =
+        batch.ids.size() == 1 ? StoreRequest(Key{batch.table, batch.ids.front()}) : batch;
+    StoreResult result = co_await Send(cause, request);
+    if (!result.done()) {
+      co_return result.error();
+    }
+    std::move(result.response.records.begin(), result.response.records.end(),
+              std::back_inserter(records));
+    batch.ids = std::move(result.response.unread);
+    if (batch.ids.empty()) {
+      co_return records;
+    }
+    result.outcome = StoreOutcome::kThrottled;
+    RecordAttempt(cause, request, result, number);
+    const bool again = co_await BackOff(result.outcome, number);
+    if (!again) {
+      co_return UnavailableError("the store has throttled a part of the reads until the timeout");
+    }
+  }
+}
+
 void RetryContext::RecordAttempt(Cause cause, const StoreRequest& request,
                                  const StoreResult& result, int number) {
   const bool writes = !GetWrites(request).empty();

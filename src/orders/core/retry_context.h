@@ -57,6 +57,8 @@ class RetryContext {
   Task<Result<Record>> Read(Cause cause, Key key);
   // Reads the records concurrently, and returns them in the order of `keys`.
   Task<Result<std::vector<Record>>> ReadAll(Cause cause, const std::vector<Key>& keys);
+  // Returns the records of the batch that exist, in any order.
+  Task<Result<std::vector<Record>>> ReadBatch(Cause cause, BatchRead batch);
   // Pauses before the next attempt. Returns false at once if there were too many attempts or the
   // pause would pass the deadline.
   Task<bool> BackOff(StoreOutcome outcome, int attempts_made);

@@ -1,5 +1,4 @@
-// An operation that an event follows is looked up in the ledger, so a second run over the same
-// sources finds the same gaps.
+// Operations are looked up in the store, so a second run over the same sources has the same doubts.
 #include "orders/core/source_coverage.h"
 
 #include <algorithm>
@@ -36,29 +35,44 @@ Task<Status> SourceCoverage::Begin(StoreClient& store) {
   const PageQuery any{.table = Table::kLedger, .limit = 1};
   const Result<StoreResponse> page = co_await ReadPage(store, Cause::kMirror, any);
   HF_CO_RETURN_IF_ERROR(page);
-  store_was_empty_ = page->records.empty() && page->next.empty();
+  overlaps_ = page->records.empty() && page->next.empty();
   co_return Status();
 }
 
-Task<Status> SourceCoverage::Add(StoreClient& store, const Event& event, ApplyResult result) {
+// A repeated event may also be a second copy of one that a roll forward has brought. Its operation
+// then has `ended` but no `by`. That is also true of all that a mirror has applied.
+Task<Status> SourceCoverage::LookForOverlap(RetryContext& retry, const LedgerEntry& repeated) {
+  const Seal& seal = retry.store().seal();
+  if (seal.role == Role::kMirror || seal.promoted != 0) {
+    first_repeated_ = std::min(first_repeated_, repeated.at);
+  } else if (!overlaps_) {
+    const Result<Record> record =
+        co_await retry.Read(Cause::kMirror, OperationKey(repeated.operation));
+    HF_CO_RETURN_IF_ERROR(record);
+    overlaps_ = record->Find("by") != nullptr || record->Find("ended") == nullptr;
+  }
+  co_return Status();
+}
+
+Task<Status> SourceCoverage::Add(StoreClient& store, const Event& event, ApplyResult result,
+                                 Source source) {
   const LedgerEntry& entry = event.payload;
+  RetryContext retry(store);
   counts_.last_event = std::max(counts_.last_event, entry.at);
   wanted_.erase(entry.operation);
   if (result == ApplyResult::kApplied) {
     ++counts_.applied;
+    counts_.unverified += source == Source::kFile && !event.follows.has_value() ? 1 : 0;
     first_applied_ = std::min(first_applied_, entry.at);
   } else if (result == ApplyResult::kDuplicate) {
     ++counts_.repeated;
-    first_repeated_ = std::min(first_repeated_, entry.at);
+    const Status looked = co_await LookForOverlap(retry, entry);
+    HF_CO_RETURN_IF_ERROR(looked);
   } else {
     ++(result == ApplyResult::kTooEarly ? counts_.too_early : counts_.superseded);
     not_applied_.insert(entry.operation);
   }
   has_unchained_event_ = has_unchained_event_ || !event.follows.has_value();
-  if (result == ApplyResult::kSuperseded) {
-    co_return Status();
-  }
-  RetryContext retry(store);
   const std::vector<std::string> follows = event.follows.value_or(std::vector<std::string>());
   for (const std::string& earlier : follows) {
     if (!IsId(earlier) || not_applied_.contains(earlier)) {
@@ -76,10 +90,9 @@ Task<Status> SourceCoverage::Add(StoreClient& store, const Event& event, ApplyRe
 ImportedEvents SourceCoverage::GetReport() const {
   ImportedEvents report = counts_;
   report.gaps = std::ssize(wanted_);
-  // A repeated event may also be a second copy of one that the sources have brought.
-  const bool overlaps = first_repeated_ < first_applied_;
+  const bool overlaps = overlaps_ || first_repeated_ < first_applied_;
   const bool has_events = counts_.last_event != WallTime();
-  report.unconnected = !has_events || (has_unchained_event_ && !overlaps && !store_was_empty_);
+  report.unconnected = !has_events || (has_unchained_event_ && !overlaps);
   return report;
 }
 

@@ -23,6 +23,8 @@ struct ImportedEvents {
   std::int64_t gaps = 0;
   // Nothing shows that the sources begin before the store ends.
   bool unconnected = false;
+  // The applied events of files that do not say what they follow, so that a gap would not show.
+  std::int64_t unverified = 0;
   WallTime last_event{};
 
   // Returns whether each event of the sources has been dealt with.
@@ -34,24 +36,30 @@ struct ImportedEvents {
     io("applied", self.applied)("repeated", self.repeated)("too_early", self.too_early);
     io.Maybe("superseded", self.superseded);
     io.Maybe("last_line_unfinished", self.last_line_unfinished).Maybe("gaps", self.gaps);
-    io.Maybe("unconnected", self.unconnected).Maybe("last_event", self.last_event);
+    io.Maybe("unconnected", self.unconnected).Maybe("unverified", self.unverified);
+    io.Maybe("last_event", self.last_event);
   }
 };
 
 // Memory grows with the events that are out of order or are not applied.
 class SourceCoverage {
  public:
+  enum class Source { kFile, kLedger };
+
   // Must be called before the first event is applied to `store`.
   Task<Status> Begin(StoreClient& store);
   // Reports the final result of applying `event` to `store`.
-  Task<Status> Add(StoreClient& store, const Event& event, ApplyResult result);
+  Task<Status> Add(StoreClient& store, const Event& event, ApplyResult result, Source source);
   void AddCutOffLine() { counts_.last_line_unfinished = true; }
 
   ImportedEvents GetReport() const;
 
  private:
+  Task<Status> LookForOverlap(RetryContext& retry, const LedgerEntry& repeated);
+
   ImportedEvents counts_;
-  bool store_was_empty_ = false;
+  // The store was empty, or the sources have an operation that it committed itself.
+  bool overlaps_ = false;
   // Events of release 0.3.0 and the entries of another store do not say what they follow.
   bool has_unchained_event_ = false;
   WallTime first_applied_ = kEndOfTime;

@@ -11,10 +11,7 @@ namespace {
 constexpr Duration kItemCacheTtl = Seconds(10);
 constexpr std::size_t kCachedItemsMax = 100'000;
 
-StoreRequest MakeShardsRead(const std::string& item, std::int64_t first, std::int64_t end) {
-  if (end == first + 1) {
-    return ShardKey(item, first);
-  }
+BatchRead MakeShardsRead(const std::string& item, std::int64_t first, std::int64_t end) {
   BatchRead batch{Table::kStock};
   for (std::int64_t shard = first; shard < end; ++shard) {
     batch.ids.push_back(ShardKey(item, shard).id);
@@ -72,15 +69,15 @@ Task<Result<Stock>> StockReader::ReadStock(RetryContext& retry, Cause cause,
   // Shard 0 may say that there are more shards than the cache knew.
   while (std::ssize(stock.shards) < stock.item.shards) {
     const std::int64_t first = std::ssize(stock.shards);
-    const StoreRequest request = MakeShardsRead(name, first, stock.item.shards);
+    BatchRead batch = MakeShardsRead(name, first, stock.item.shards);
     stock.shards.resize(static_cast<std::size_t>(stock.item.shards));
-    const StoreResult result = co_await retry.Send(cause, request);
-    if (!result.done()) {
-      co_return result.error();
+    const Result<std::vector<Record>> records = co_await retry.ReadBatch(cause, std::move(batch));
+    if (!records.ok()) {
+      co_return records.error();
     }
     const Record missing;
     const Record* shard_0 = &missing;
-    for (const Record& record : result.response.records) {
+    for (const Record& record : *records) {
       const auto number = static_cast<std::size_t>(SplitKey(GetText(record, kId)).second);
       if (number >= stock.shards.size()) {
         co_return UnavailableError("the store returned a record that was not requested");

@@ -146,6 +146,8 @@ struct StoreResponse {
   std::string text = {};
   std::string request_id = {};
   std::vector<Capacity> capacity = {};
+  // The ids that a BatchRead has left out although it is done. They must be requested again.
+  std::vector<std::string> unread = {};
 };
 
 class Store {

@@ -206,7 +206,7 @@ Task<StoreResponse> DynamoStore::ReadSeparately(const BatchRead& batch) {
     reads.push_back(Send(requests.emplace_back(Key{batch.table, id})));
   }
   std::vector<StoreResponse> responses = co_await All(reads);
-  co_return MergeReads(std::move(responses));
+  co_return MergeReads(batch, std::move(responses));
 }
 
 }  // namespace holdfast::orders

@@ -6,6 +6,7 @@
 #include <fmt/core.h>
 
 #include "dynamodb/protocol/value_json.h"
+#include "orders/core/records.h"
 #include "orders/store/dynamo_store.h"
 
 namespace holdfast::orders {
@@ -160,6 +161,22 @@ bool AddBatchItems(const JsonObject& by_table, std::vector<const JsonObject*>& i
   return std::find(items.begin(), items.end(), nullptr) == items.end();
 }
 
+bool AddUnread(const JsonObject& by_table, std::vector<std::string>& ids) {
+  std::vector<Record> keys;
+  for (const auto& [table, json] : by_table.members) {
+    std::vector<const JsonObject*> objects;
+    if (!JsonIn(json)("Keys", objects).status().ok() ||
+        !std::all_of(objects.begin(), objects.end(),
+                     [&](const JsonObject* key) { return AddRecord(key, keys); })) {
+      return false;
+    }
+  }
+  for (const Record& key : keys) {
+    ids.push_back(GetText(key, kId));
+  }
+  return true;
+}
+
 void ReadSuccess(const Json& json, bool writes, StoreResponse& response) {
   const JsonObject* item = nullptr;
   const JsonObject* last = nullptr;
@@ -177,6 +194,7 @@ void ReadSuccess(const Json& json, bool writes, StoreResponse& response) {
                                .ok() &&
                            AddRecord(item, response.records) && AddRecord(last, next) &&
                            (by_table == nullptr || AddBatchItems(*by_table, items)) &&
+                           (unprocessed == nullptr || AddUnread(*unprocessed, response.unread)) &&
                            std::all_of(items.begin(), items.end(), [&](const JsonObject* one) {
                              return AddRecord(one, response.records);
                            });
@@ -185,11 +203,6 @@ void ReadSuccess(const Json& json, bool writes, StoreResponse& response) {
     return;
   }
   response.status = StoreStatus::kDone;
-  if (unprocessed != nullptr && !unprocessed->members.empty()) {
-    // A record that was left out must not be taken for one that does not exist.
-    response.status = StoreStatus::kThrottled;
-    response.text = "UnprocessedKeys: the store has read only a part of the batch";
-  }
   response.next = next.empty() ? Record() : std::move(next.front());
   const Json* consumed = json.As<JsonObject>()->Find("ConsumedCapacity");
   if (const JsonArray* tables = consumed == nullptr ? nullptr : consumed->As<JsonArray>()) {
@@ -221,10 +234,14 @@ StoreResponse DecodeResponse(const DynamoResponse& reply, bool is_write) {
   return response;
 }
 
-StoreResponse MergeReads(std::vector<StoreResponse> reads) {
+StoreResponse MergeReads(const BatchRead& batch, std::vector<StoreResponse> reads) {
   StoreResponse merged;
-  for (StoreResponse& read : reads) {
+  for (std::size_t i = 0; i < reads.size(); ++i) {
+    StoreResponse& read = reads[i];
     if (read.status != StoreStatus::kDone) {
+      merged.unread.push_back(batch.ids.at(i));
+    }
+    if (read.status == StoreStatus::kRejected || merged.unread.size() == reads.size()) {
       return std::move(read);
     }
     std::move(read.records.begin(), read.records.end(), std::back_inserter(merged.records));

@@ -44,7 +44,7 @@ DynamoRequest EncodeRequest(const StoreRequest& request, const std::string& pref
 // Decodes a response. The text of an error starts with DynamoDB's exception type.
 StoreResponse DecodeResponse(const DynamoResponse& reply, bool is_write);
 // Makes the response to a BatchRead from those to its single reads.
-StoreResponse MergeReads(std::vector<StoreResponse> reads);
+StoreResponse MergeReads(const BatchRead& batch, std::vector<StoreResponse> reads);
 
 // Encodes a record in DynamoDB's typed JSON, such as {"pk":{"S":"a"}}.
 Verbatim EncodeRecord(const Record& record);

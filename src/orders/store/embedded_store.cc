@@ -117,7 +117,7 @@ Task<StoreResponse> EmbeddedStore::Send(const StoreRequest& request) {
     for (const std::string& id : batch->ids) {
       reads.push_back(Find(Key{batch->table, id}));
     }
-    response.Keep(MergeReads(std::move(reads)));
+    response.Keep(MergeReads(*batch, std::move(reads)));
   } else if (const auto* query = std::get_if<PageQuery>(&request)) {
     // Pages are read at the end of the turn, so that a scan does not block other requests.
     queries_.emplace_back(response, *query);

@@ -63,6 +63,12 @@ int RunRecovery(const cli::Invocation& invocation, const ServiceOptions& options
   for (const std::string& doubt : doubts) {
     cli::PrintNotice("warning: the roll forward is incomplete, because " + doubt);
   }
+  // Scripts that recover from the files of an older release rely on exit code 0.
+  if (events->unverified > 0) {
+    cli::PrintNotice(
+        "warning: some events do not say what they follow, as those of release 0.3.0, so a missing "
+        "file would not show: compare the number of orders with your shop's records");
+  }
   return Show(invocation, out.Take(), doubts.empty() ? cli::kDone : cli::kNotAcquired);
 }
 

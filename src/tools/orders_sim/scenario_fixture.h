@@ -116,14 +116,21 @@ class Scenario : public ::testing::Test, public Store, public Sink {
       }
     };
     move_away_from(0);
-    interceptor = [&, reads = 0](const StoreRequest& request) mutable {
-      const auto* transaction = std::get_if<Transaction>(&request);
-      const Key* key = transaction != nullptr ? &(*transaction)[1].key : std::get_if<Key>(&request);
-      // That covers the optimistic commit and two rounds of reads.
-      if (key != nullptr && key->table == Table::kStock && ++reads <= 5) {
-        move_away_from(static_cast<std::size_t>(SplitKey(key->id).second));
+    interceptor = [&, rounds = 0](const StoreRequest& request) mutable {
+      std::optional<StoreResponse> response;
+      const auto* batch = std::get_if<BatchRead>(&request);
+      if (const auto* commit = std::get_if<Transaction>(&request); commit && rounds == 0) {
+        move_away_from(static_cast<std::size_t>(SplitKey((*commit)[1].key.id).second));
+      } else if (batch != nullptr && ++rounds <= 2) {
+        // A batch is no snapshot.
+        std::vector<StoreResponse> reads;
+        for (const std::string& id : batch->ids) {
+          move_away_from(static_cast<std::size_t>(SplitKey(id).second));
+          reads.push_back(Apply(Key{batch->table, id}));
+        }
+        response = MergeReads(*batch, std::move(reads));
       }
-      return std::nullopt;
+      return response;
     };
     return Submit("a", RopeOrder());
   }

@@ -1,5 +1,5 @@
-// Tests each case of "What happens when" in docs/internals/protocols/orders.md, and other single
-// situations.
+// Tests the faults of the store and of sinks one at a time, and the races that the rules in
+// docs/internals/protocols/orders.md mention.
 #include <gtest/gtest.h>
 
 #include "common/base/planted.h"

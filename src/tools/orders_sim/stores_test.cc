@@ -43,6 +43,42 @@ TEST(DynamoResponses, AreClassified) {
   }
 }
 
+TEST(DynamoResponses, ABatchNamesWhatItHasLeftOut) {
+  const std::string items = R"({"Responses":{"t-stock":[{"pk":{"S":"rope/1"}}]},)";
+  const StoreResponse whole = DecodeResponse({200, items + R"("UnprocessedKeys":{}})"}, false);
+  EXPECT_EQ(whole.status, StoreStatus::kDone);
+  EXPECT_EQ(GetText(whole.records.at(0), kId), "rope/1");
+  const std::string rest = R"("UnprocessedKeys":{"t-stock":{"Keys":[{"pk":{"S":"rope/0"}}]}}})";
+  EXPECT_EQ(DecodeResponse({200, items + rest}, false).unread, std::vector<std::string>{"rope/0"});
+  for (const char* body : {R"({"Responses":{"t-stock":{}}})", R"({"Responses":{"t-stock":[1]}})",
+                           R"({"UnprocessedKeys":{"t-stock":{}}})"}) {
+    EXPECT_EQ(DecodeResponse({200, body}, false).status, StoreStatus::kUnknown) << body;
+  }
+}
+
+TEST(DynamoStore, ReadsOneByOneIfThePolicyLacksBatches) {
+  struct OldPolicy : DynamoTransport {
+    Task<DynamoResponse> Call(DynamoRequest request) override {
+      if (request.operation == "BatchGetItem") {
+        ++denied;
+        co_return DynamoResponse{400, R"({"__type":"x#AccessDeniedException"})"};
+      }
+      const bool exists = request.body.find("rope/1") != std::string::npos;
+      co_return DynamoResponse{200, exists ? R"({"Item":{"pk":{"S":"rope/1"}}})" : "{}"};
+    }
+    int denied = 0;
+  } transport;
+  log::SetLevel(log::Level::kNone);
+  DynamoStore store(transport, "t");
+  const StoreRequest batch = BatchRead{Table::kStock, {"rope/0", "rope/1"}};
+  for (int i = 0; i < 2; ++i) {
+    const StoreResponse response = store.Send(batch).Take();
+    EXPECT_EQ(response.status, StoreStatus::kDone);
+    EXPECT_EQ(response.records.size(), 1U);
+  }
+  EXPECT_EQ(transport.denied, 1);
+}
+
 // The test plays the background thread, so it controls when and how each commit ends.
 class BackgroundCommit : public ::testing::Test {
  public:

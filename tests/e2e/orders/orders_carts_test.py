@@ -225,6 +225,24 @@ class Refunds(Case):
         self.assertEqual(-1000, sum(postings(entry).get("receivable", 0) for entry in entries))
         self.assert_read(sale, state="BACK", refunded=1000)
 
+    def test_an_order_that_is_refunded_in_one_step_shows_the_amount(self):
+        body = cart(line("rope", 2, 1000), charges=[charge("shipping", 500)])
+        for path, refund in (("cancel", {}), ("returns", {"restock": True})):
+            sale = "orders/" + self.create("orders", body)
+            for shown in (self.run_twice(f"{sale}/{path}", refund)["order"], self.assert_read("/v1/" + sale)):
+                self.assertEqual((2500, 2, 500),
+                                 (shown["refunded"], shown["lines"][0]["refunded"], shown["charges"][0]["refunded"]))
+        self.run_twice(f"reservations/{self.create('reservations', body)}/release")
+        self.assertEqual(5000, sum(one.get("refunded", 0) for one in self.assert_read("/v1/orders")["orders"]))
+
+    def test_an_amount_is_kept_from_a_later_return_as_the_guide_says(self):
+        charges = [charge("shipping", 500), charge("discount", 600), charge("tax", 1180)]
+        rope = {"lines": [part()], "charges": [charge("tax", 360)], "share_discount": True, "restock": False}
+        sale = "orders/" + self.create("orders", cart(line("rope", 3, 2000), charges=charges))
+        self.assertEqual([2160, 2160], [self.pay_back(sale + "/returns", rope) for _ in range(2)])
+        self.assertEqual(500, self.pay_back(sale + "/refunds", {"amount": 500}))
+        self.assertEqual(1660, self.pay_back(sale + "/returns", rope | {"restocking_fee": 500}))
+
     def test_a_closed_order_says_why(self):
         body = cart(line(), customer="c")
         ids = {"expired": self.create("reservations", body | {"hold_seconds": 1}),
