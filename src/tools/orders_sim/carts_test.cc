@@ -182,7 +182,7 @@ TEST_F(Carts, TheLargestOrderIsAnsweredInTimeByASlowStore) {
   }
   OrderService other({}, slow, env);
   const BootTime begin = env.MonotonicNow();
-  slow.delay = Millis(250);
+  slow.delay = Millis(400);
   EXPECT_EQ(Submit("a", request, &other).code, Code::kAccepted);
   EXPECT_LE(env.MonotonicNow() - begin, Seconds(11));
   env.Advance(Seconds(10));

@@ -330,7 +330,8 @@ void InvariantChecker::OnEventSent(const Event& event) {
          "an event goes out when the one before it is marked", event.id);
   for (const std::string& earlier : event.follows.value_or(std::vector<std::string>())) {
     // A roll forward may have undone an operation of an earlier epoch.
-    Expect(entries_.contains(earlier) || event.epoch < ParseSeal(home_->Peek(SealKey())).epoch,
+    Expect(!home_->Peek(LedgerKey(earlier)).empty() ||
+               event.epoch < ParseSeal(home_->Peek(SealKey())).epoch,
            "an event follows committed operations", event.id);
   }
   const std::string payload = ToJson(event.payload);

@@ -31,9 +31,10 @@ class SoldOut : public Scenario {
   }
   Task<SubmitResult> StartOrder(const std::string& key) {
     checker.OnRequest(started.emplace_back(KeyedRequest{"shop", key, RopeOrder()}));
-    return service->operations().Submit(started.back());
+    return service->operations().Submit(started.back(), actor);
   }
 
+  const std::string actor = kByCaller;
   std::string sale;
   int requests = 0;
   int batches = 0;

@@ -16,6 +16,7 @@ class Coverage : public Scenario {
   Coverage() {
     Start();
     Receive(1000);
+    env.Advance(Seconds(3));
   }
 
   Task<StoreResponse> Send(const StoreRequest& request) override {
@@ -34,12 +35,13 @@ class Coverage : public Scenario {
   }
   // Places so many orders at once, and waits for their events.
   void Sell(std::size_t orders) {
+    const std::string actor = kByCaller;
     std::deque<KeyedRequest> requests;
     std::vector<Task<SubmitResult>> buyers;
     while (buyers.size() < orders) {
       const std::string key = std::to_string(env.Random());
       checker.OnRequest(requests.emplace_back(KeyedRequest{"shop", key, RopeOrder()}));
-      buyers.push_back(service->operations().Submit(requests.back()));
+      buyers.push_back(service->operations().Submit(requests.back(), actor));
     }
     env.Run(All(buyers));
     env.Advance(Seconds(3));
