@@ -1,7 +1,6 @@
 // `check lint` runs ESLint in the repository's root, so that it also sees the programs elsewhere.
 import js from "@eslint/js";
 import { defineConfig } from "eslint/config";
-import { fileURLToPath } from "node:url";
 import typescript from "typescript-eslint";
 import { noImportCycle } from "./no-import-cycle.mjs";
 
@@ -29,7 +28,7 @@ export default defineConfig(
     languageOptions: {
       parserOptions: {
         project: "test/tsconfig.json",
-        tsconfigRootDir: fileURLToPath(new URL(".", import.meta.url)),
+        tsconfigRootDir: import.meta.dirname,
       },
     },
     rules: {
