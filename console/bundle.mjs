@@ -3,13 +3,12 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 
 const MAX_COMPRESSED_BYTES = 200_000;
 const LIBRARIES = ["@noble/hashes", "preact", "uplot"];
 
-const sources = fileURLToPath(new URL("src", import.meta.url));
+const sources = join(import.meta.dirname, "src");
 const esbuild = createRequire(join(process.cwd(), "package.json"))("esbuild");
 
 function licenceComment(library) {

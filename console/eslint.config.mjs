@@ -1,18 +1,9 @@
 import js from "@eslint/js";
 import hooks from "eslint-plugin-react-hooks";
 import { defineConfig } from "eslint/config";
-import { fileURLToPath } from "node:url";
 import typescript from "typescript-eslint";
 
-const nodeGlobals = [
-  "AbortController",
-  "AbortSignal",
-  "console",
-  "fetch",
-  "performance",
-  "process",
-  "URL",
-];
+const nodeGlobals = ["AbortController", "console", "fetch", "performance", "process", "URL"];
 // The browser tests pass functions to the page, which use these.
 const pageGlobals = ["document", "localStorage", "sessionStorage", "window"];
 
@@ -40,7 +31,7 @@ export default defineConfig(
     languageOptions: {
       parserOptions: {
         project: "tsconfig.json",
-        tsconfigRootDir: fileURLToPath(new URL(".", import.meta.url)),
+        tsconfigRootDir: import.meta.dirname,
       },
     },
     rules: {

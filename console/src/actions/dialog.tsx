@@ -1,6 +1,6 @@
 // The frame of every action: a preview, a required reason, and a confirmation.
 import type { ComponentChildren } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Api } from "../api/client";
 import { ApiError, toApiError, UNREACHABLE } from "../api/error";
 import { Note } from "../components/layout";
@@ -62,7 +62,8 @@ function useSubmission<Data>(props: DialogProps<Data>, done: (result: ComponentC
   const [state, setState] = useState<{ progress?: string; problem?: string }>({});
   const [controller] = useState(() => new AbortController());
   const running = useRef(false);
-  useEffect(() => () => controller.abort(), [controller]);
+  // The cleanup of useEffect waits for the next paint, so a closed dialog could send more requests.
+  useLayoutEffect(() => () => controller.abort(), [controller]);
   const submit = async (previewed: Data, reason: string) => {
     if (running.current) {
       return;

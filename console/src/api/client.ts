@@ -29,7 +29,7 @@ export class Api {
   /** The number of requests so far, by which a poller paces itself. A long scan counts more. */
   requests = 0;
 
-  constructor(readonly signal: AbortSignal = new AbortController().signal) {}
+  constructor(readonly signal = new AbortController().signal) {}
 
   get<Path extends keyof GetRoutes>(path: Path, query: Query = {}): Promise<GetRoutes[Path]> {
     return this.send(path + encodeQuery(query), {}, READ_TIMEOUT_MS);

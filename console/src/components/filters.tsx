@@ -1,6 +1,6 @@
 // Each filter is bound to one parameter of the URL.
 import type { ComponentChildren } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Namespace } from "../api/admin";
 import { toPlainText } from "../logic/text";
 import { useNamespaces } from "../state/lists";
@@ -19,9 +19,10 @@ export function Filters({ children }: { children: ComponentChildren }) {
 export function TextFilter(props: { parameter: string; label: string; example: string }) {
   const value = useRoute().params[props.parameter] ?? "";
   const [draft, setDraft] = useState(value);
-  const timer = useRef<number>();
+  const timer = useRef<number>(undefined);
   useLayoutEffect(() => setDraft(value), [value]);
-  useEffect(() => () => clearTimeout(timer.current), []);
+  // The cleanup of useEffect waits for the next paint, so the timer could filter the next view.
+  useLayoutEffect(() => () => clearTimeout(timer.current), []);
   const change = (text: string) => {
     setDraft(text);
     clearTimeout(timer.current);

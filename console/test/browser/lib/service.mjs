@@ -18,8 +18,7 @@ export function stopBackgroundWork() {
 export async function postJson(url, body, headers = {}) {
   const response = await fetch(url, {
     method: "POST",
-    // Each request has its own signal, because fetch never removes its listener.
-    signal: AbortSignal.any([background.signal]),
+    signal: background.signal,
     body: JSON.stringify(body),
     // A connection that is kept open would fail the first request after a server's restart.
     headers: { "Content-Type": "application/json", Connection: "close", ...headers },

@@ -8,7 +8,7 @@ import Redis from 'ioredis';
 const [port, token] = process.argv.slice(2);
 const options = { host: '127.0.0.1', port: Number(port), password: token, connectionName: 'test' };
 
-// A map of version 2 of the protocol: keys and values in turn.
+// ioredis returns a map as keys and values in turn, with both versions of the protocol.
 const mapOf = (reply) => Object.fromEntries(
   Array.from({ length: reply.length / 2 }, (_, i) => [reply[2 * i], reply[2 * i + 1]]));
 const call = async (redis, ...words) => mapOf(await redis.call(...words));
@@ -90,8 +90,9 @@ async function reconnects(one) {
   assert.equal((await call(one, 'HOLDFAST.RELEASE', 'i/again', first.lease_id)).outcome, 'RELEASED');
 }
 
+// ioredis uses RESP3 by default. Before version 6 it used RESP2, which the second client covers.
 const one = new Redis({ ...options, maxRetriesPerRequest: null });
-const two = new Redis({ ...options, maxRetriesPerRequest: null });
+const two = new Redis({ ...options, maxRetriesPerRequest: null, protocol: 2 });
 await Promise.all([once(one, 'ready'), once(two, 'ready')]);
 for (const redis of [one, two]) redis.removeAllListeners('error').on('error', () => {});
 if (token !== undefined) {
