@@ -1,7 +1,13 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(holdfast VERSION 0.3.0 LANGUAGES CXX)
 
-set(CMAKE_CXX_STANDARD 20)
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16) OR
+   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22))
+  message(FATAL_ERROR "Holdfast needs GCC 16 or clang 22, but ${CMAKE_CXX_COMPILER} has version "
+                      "${CMAKE_CXX_COMPILER_VERSION}. Choose another compiler with CXX.")
+endif()
+
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
@@ -16,7 +22,7 @@ if(PROJECT_IS_TOP_LEVEL)
   option(HOLDFAST_PRECOMPILE "Precompile third-party headers (HoldfastPrecompile.cmake)" ON)
   set(HOLDFAST_SEPARATE "" CACHE STRING "Modules that are compiled file by file in spite of HOLDFAST_UNITY")
   option(HOLDFAST_LIBRARY_CHECKS "Check preconditions in the standard library (_GLIBCXX_ASSERTIONS)" ON)
-  option(HOLDFAST_WERROR "Treat the warnings of g++ 12 and clang 14 as errors" OFF)
+  option(HOLDFAST_WERROR "Treat the warnings of g++ 16 and clang 22 as errors" OFF)
   option(HOLDFAST_PLANTED_BUGS "Compile the test-only bug switches of base/planted.h" OFF)
   option(HOLDFAST_FUZZ "Build the fuzz targets (clang only)" OFF)
   set(HOLDFAST_PGO "" CACHE STRING "Profile-guided optimization: record, use or empty (HoldfastPgo.cmake)")

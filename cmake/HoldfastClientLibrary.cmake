@@ -21,6 +21,7 @@ else()
   target_link_libraries(holdfast_client_library INTERFACE $<LINK_ONLY:holdfast_client>)
 endif()
 add_library(holdfast::client ALIAS holdfast_client_library)
+# The installed headers stay C++20, because programs that use earlier releases are compiled that way.
 target_compile_features(holdfast_client_library INTERFACE cxx_std_20)
 target_include_directories(holdfast_client_library SYSTEM
                            INTERFACE "$<BUILD_INTERFACE:${header_folders}>")

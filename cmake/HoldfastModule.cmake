@@ -24,7 +24,7 @@ set(HOLDFAST_CLIENT_PROPERTIES POSITION_INDEPENDENT_CODE ON CXX_VISIBILITY_PRESE
 set(HOLDFAST_NOT_FOR_CLIENT log.cc spdlog::spdlog)
 
 # The code is free of warnings with the compilers of CI. Those of another compiler must not stop a user's build.
-if(NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 14)[.]")
+if(NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)[.]")
   set(HOLDFAST_WERROR OFF)
 endif()
 
@@ -33,7 +33,9 @@ target_compile_options(
   holdfast_warnings
   INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor -Wold-style-cast
             -Wimplicit-fallthrough -Wswitch-enum $<$<BOOL:${HOLDFAST_WERROR}>:-Werror>
-            # g++ 12 at -O1 takes moved variants within variants for uninitialised.
+            # base/status_macros.h uses __COUNTER__, which every compiler has.
+            $<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions>
+            # g++ at -O1 takes moved variants within variants for uninitialised.
             $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 
 function(_holdfast_configure target visibility)

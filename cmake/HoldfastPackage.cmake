@@ -26,7 +26,19 @@ function(_holdfast_install_gzipped source)
   install(FILES "${gzipped}" ${ARGN})
 endfunction()
 
-function(_holdfast_install_program program component)
+# The programs need a newer C++ runtime than Debian has, so releases bring the compiler's. These are stripped copies.
+set(runtime_libraries "")
+foreach(name IN ITEMS libstdc++.so.6 libgcc_s.so.1)
+  execute_process(COMMAND g++ -print-file-name=${name} OUTPUT_VARIABLE library OUTPUT_STRIP_TRAILING_WHITESPACE)
+  set(copy "${PROJECT_BINARY_DIR}/runtime/${name}")
+  add_custom_command(OUTPUT "${copy}" DEPENDS "${library}" VERBATIM
+                     COMMAND "${CMAKE_STRIP}" --strip-unneeded --remove-section=.comment -o "${copy}" "${library}")
+  list(APPEND runtime_libraries "${copy}")
+endforeach()
+add_custom_target(holdfast_runtime DEPENDS ${runtime_libraries})
+
+function(_holdfast_install_program program component package)
+  set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/${package}")
   install(TARGETS ${program} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT ${component} OPTIONAL)
   _holdfast_install_gzipped("${deploy}/debian/${program}.1" DESTINATION ${CMAKE_INSTALL_MANDIR}/man1
                             COMPONENT ${component})
@@ -42,10 +54,10 @@ function(_holdfast_install_completions program component)
 endfunction()
 
 # Whoever has built the program can install every component.
-add_dependencies(holdfast holdfast_client_library)
+add_dependencies(holdfast holdfast_client_library holdfast_runtime)
 
-_holdfast_install_program(holdfast server)
-_holdfast_install_program(holdfast-bench server)
+_holdfast_install_program(holdfast server holdfast)
+_holdfast_install_program(holdfast-bench server holdfast)
 _holdfast_install_completions(holdfast server)
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/guards" DESTINATION ${shared_files}
         USE_SOURCE_PERMISSIONS COMPONENT server PATTERN __pycache__ EXCLUDE)
@@ -54,10 +66,10 @@ install(PROGRAMS "${deploy}/secure_cluster.py" "${deploy}/secure_tier.py"
 install(FILES "${deploy}/prometheus/alerts.yml" DESTINATION ${shared_files}/prometheus COMPONENT server)
 install(FILES "${deploy}/grafana/holdfast.json" DESTINATION ${shared_files}/grafana COMPONENT server)
 
-_holdfast_install_program(holdfast-dynamodb dynamodb)
+_holdfast_install_program(holdfast-dynamodb dynamodb holdfast-dynamodb)
 _holdfast_install_completions(holdfast-dynamodb dynamodb)
 
-_holdfast_install_program(holdfast-orders orders)
+_holdfast_install_program(holdfast-orders orders holdfast-orders)
 _holdfast_install_completions(holdfast-orders orders)
 install(FILES "${deploy}/prometheus/orders.yml" DESTINATION ${shared_files}/prometheus COMPONENT orders)
 install(FILES "${deploy}/grafana/orders.json" DESTINATION ${shared_files}/grafana COMPONENT orders)

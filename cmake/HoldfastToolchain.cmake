@@ -8,6 +8,22 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 
+# clang would take the standard library of the distribution's g++, which can be much older than the g++ on the PATH.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  execute_process(COMMAND g++ -dumpfullversion OUTPUT_VARIABLE gcc_version OUTPUT_STRIP_TRAILING_WHITESPACE)
+  if(NOT gcc_version VERSION_GREATER_EQUAL 16)
+    message(FATAL_ERROR "Holdfast needs the standard library of GCC 16. Put its g++ on the PATH.")
+  endif()
+  execute_process(COMMAND g++ -print-libgcc-file-name OUTPUT_VARIABLE libgcc COMMAND_ERROR_IS_FATAL ANY)
+  cmake_path(GET libgcc PARENT_PATH gcc_folder)
+  cmake_path(NORMAL_PATH gcc_folder)
+  add_compile_options("--gcc-install-dir=${gcc_folder}")
+  add_link_options("--gcc-install-dir=${gcc_folder}")
+endif()
+
+# Debian's Abseil includes <ciso646>, which has a #warning since C++20.
+add_compile_options(-Wno-cpp)
+
 if(HOLDFAST_LIBRARY_CHECKS)
   add_compile_definitions(_GLIBCXX_ASSERTIONS)
 endif()
@@ -26,7 +42,7 @@ endif()
 
 find_program(HOLDFAST_LLD ld.lld)
 if(HOLDFAST_LLD)
-  add_link_options(-fuse-ld=lld)
+  set(CMAKE_LINKER_TYPE LLD)
 endif()
 
 if(HOLDFAST_PLANTED_BUGS)

@@ -33,7 +33,7 @@ EVERYWHERE_BANNED = [
 ]
 # docs/internals/decisions/0006-orders-as-coroutines.md
 AWAIT_BANNED = [(r"\bco_await\b[^;]*[{?]|[(?,!&|]\s*co_await\b",
-                 "g++ 12 may miscompile this co_await: give it a statement without braces or conditions")]
+                 "g++ may miscompile this co_await: give it a statement without braces or conditions")]
 # tests/support holds the one polling helper with a deadline, which may pause between two looks.
 SLEEPS = re.compile(
     r"\b(sleep_for|sleep_until|SleepFor|usleep|nanosleep)\b|\btime\.sleep\b|^\s*sleep\s")

@@ -137,7 +137,7 @@ def check(group: Group) -> tuple[bool, str, float]:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "w", encoding="utf-8") as file:
         file.writelines(f'#include "{os.path.abspath(source.path)}"\n' for source in group.sources)
-    command = ["clang-tidy", "--quiet", "--checks=" + group.checks, path, "--",
+    command = ["clang-tidy-22", "--quiet", "--checks=" + group.checks, path, "--",
                *shlex.split(group.command)]
     result = subprocess.run(command, check=False, capture_output=True, text=True)
     findings = result.stdout if result.stdout.strip() else result.stderr

@@ -3,7 +3,7 @@
 #   cmake -S examples/cpp -B build/examples -DCMAKE_PREFIX_PATH=<where holdfast is installed>
 #   cmake --build build/examples
 
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(holdfast_examples LANGUAGES CXX)
 
 find_package(Threads REQUIRED)

@@ -29,7 +29,7 @@ def find_programs(root: pathlib.Path) -> list[pathlib.Path]:
 
 
 def bundle_programs(build: Build, root: pathlib.Path) -> set[pathlib.Path]:
-    """Replaces the programs with launchers, and bundles their libraries. Returns the files that it copied."""
+    """Replaces the programs with launchers, and bundles their libraries. Returns those that are Debian's."""
     bundle = root / "lib/holdfast"
     libraries = find_libraries(find_programs(root))
     loader, = (path for path in libraries if path.name.startswith("ld-linux"))
@@ -39,7 +39,9 @@ def bundle_programs(build: Build, root: pathlib.Path) -> set[pathlib.Path]:
         path.rename(bundle / "programs" / path.name)
         (bundle / "loaders" / path.name).symlink_to(f"../{loader.name}")
         run("strip", "-o", path, build.folder / "holdfast-launcher")
-    for path in libraries:
+    runtime = {path.name: path for path in (build.folder / "runtime").iterdir()}
+    libraries = {path for path in libraries if path.name not in runtime}
+    for path in (*libraries, *runtime.values()):
         shutil.copy(path, bundle / path.name)
     # iconv loads these modules for the encodings of `holdfast-orders import`. Their cache has absolute paths.
     shutil.copytree(loader.resolve().parent / "gconv", bundle / "gconv", ignore=shutil.ignore_patterns("*.cache"))
@@ -65,7 +67,7 @@ def assemble(build: Build, etcd: Etcd | None, root: pathlib.Path) -> set[third_p
         (root / "libexec").mkdir()
         shutil.copy(etcd.program, root / "libexec" / ETCD_NAME)
     packages = third_party.owners_of(bundle_programs(build, root))
-    packages |= third_party.compiled_in(build, packages)
+    packages |= {third_party.gcc_runtime(), *third_party.compiled_in(build, packages)}
     third_party.add_licences(root / LICENCES, packages)
     if etcd:
         run(root / "libexec" / ETCD_NAME, "--version")  # It must also run with the bundled loader.

@@ -17,9 +17,10 @@ CONSOLE_LIBRARIES = ("@noble/hashes", "preact", "uplot")
 NOTICE = """This folder has the copyright notices and licences of the third-party code in this release of Holdfast.
 The notices of Debian's packages refer to /usr/share/common-licenses, of which common-licenses/ is a copy.
 
-The libraries in lib/holdfast/ are Debian 12's, unchanged, and can be replaced. The launchers in bin/ and libexec/ are
-linked statically with glibc and libstdc++. `apt-get source NAME=VERSION` or https://snapshot.debian.org provides the
-sources of Debian's packages, and the npm registry provides those of the others.
+The libraries in lib/holdfast/ can be replaced. libstdc++ and libgcc_s are GCC's, and the others are Debian 12's,
+unchanged. The launchers in bin/ and libexec/ are linked statically with glibc and libstdc++. `apt-get source
+NAME=VERSION` or https://snapshot.debian.org provides the sources of Debian's packages, https://gcc.gnu.org those of
+GCC, and the npm registry those of the others.
 
 """
 ETCD_NOTICE = """Copyright 2013-2026 The etcd Authors
@@ -50,6 +51,12 @@ def debian_package(name: str) -> Package:
     purl = (f"pkg:deb/debian/{quote(name)}@{quote(version)}?arch={architecture}&distro=debian-12"
             f"&upstream={quote(f'{source}@{source_version}')}")
     return Package(name, version, purl, f"{source}={source_version}", pathlib.Path("/usr/share/doc", name, "copyright"))
+
+
+def gcc_runtime() -> Package:
+    """Returns the compiler's libstdc++ and libgcc_s. Debian's older version of them has the same licence."""
+    version = run("g++", "-dumpfullversion").strip()
+    return Package("gcc", version, f"pkg:generic/gcc@{version}", f"gcc={version}", debian_package("libstdc++6").licence)
 
 
 def owners_of(libraries: Iterable[pathlib.Path]) -> set[Package]:

@@ -19,8 +19,7 @@
 #define HF_RETURN_IF_ERROR(...) \
   HF_INTERNAL_RETURN_IF_ERROR(return, HF_INTERNAL_NAME(__COUNTER__), __VA_ARGS__)
 
-// Does the same in a coroutine. Await the result in a statement of its own and pass the variable,
-// because g++ 12 may miscompile a co_await inside a larger expression.
+// Does the same in a coroutine.
 #define HF_CO_RETURN_IF_ERROR(...) \
   HF_INTERNAL_RETURN_IF_ERROR(co_return, HF_INTERNAL_NAME(__COUNTER__), __VA_ARGS__)
 

@@ -1,9 +1,5 @@
 // Coroutines for state machines that are written as functions. They have no threads, clocks or I/O
 // of their own: the code that fulfils a Promise drives them. All of them must run on one thread.
-//
-// g++ 12 miscompiles braces, lambdas and conditions around co_await, so each one must be a
-// statement by itself: `auto response = co_await Send(request);`
-// (docs/internals/decisions/0006-orders-as-coroutines.md).
 #pragma once
 
 #include <coroutine>

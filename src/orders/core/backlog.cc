@@ -39,7 +39,7 @@ DestinationBacklog::State GetDestinationState(const Destinations& stored,
 }  // namespace
 
 Task<Result<Backlog>> BacklogReader::Read() {
-  // These are the places of the reads. A local enum in a coroutine can crash g++ 12.
+  // These are the places of the reads.
   constexpr std::size_t kOperations = 0;
   constexpr std::size_t kEvents = 1;
   constexpr std::size_t kOperationsInReview = 2;

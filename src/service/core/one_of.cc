@@ -22,16 +22,6 @@ std::variant<T...> MoveAlternative(Types<T...> /*list*/, std::size_t index, void
   return kMovers[index](message);
 }
 
-// clang 14 instantiates the copy operations of a list even if their constraint rules them out.
-template <typename List>
-typename List::Variant CopyOf(const typename List::Variant& variant) {
-  if constexpr (List::kCopyable) {
-    return variant;
-  } else {
-    CheckFailed(__FILE__, __LINE__, "List::kCopyable", "nobody can call this");
-  }
-}
-
 }  // namespace
 
 template <typename List>
@@ -41,12 +31,12 @@ OneOf<List>::OneOf(std::size_t index, void* message)
     : List::Variant(MoveAlternative(List{}, index, message)) {}
 template <typename List>
 OneOf<List>::OneOf(const OneOf& other) requires(List::kCopyable)
-    : List::Variant(CopyOf<List>(other)) {}
+    : List::Variant(static_cast<const List::Variant&>(other)) {}
 template <typename List>
 OneOf<List>::OneOf(OneOf&& other) noexcept = default;
 template <typename List>
 OneOf<List>& OneOf<List>::operator=(const OneOf& other) requires(List::kCopyable) {
-  List::Variant::operator=(CopyOf<List>(other));
+  List::Variant::operator=(static_cast<const List::Variant&>(other));
   return *this;
 }
 template <typename List>

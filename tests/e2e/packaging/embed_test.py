@@ -13,7 +13,7 @@ from packaging.library_test import EXAMPLES, REPOSITORY, run
 GRPC_DEPENDENCIES = {"Threads", "absl", "PkgConfig"}
 
 PLAIN = f"""
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(app LANGUAGES CXX)
 add_executable(app "{EXAMPLES}/cron_once.cc")
 @HOLDFAST@
@@ -31,7 +31,7 @@ endforeach()
 
 # This project has its own build rules, and target names that Holdfast has too. Its settings must not change.
 WITH_RULES = f"""
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(app LANGUAGES CXX)
 include(CTest)
 set(CMAKE_CXX_STANDARD 17)

@@ -93,7 +93,7 @@ class LibraryTest(harness.TestCase):
         with open(self.path("holdfastConfig.cmake"), "w", encoding="utf-8") as file:
             file.write("")
         with open(self.path("find.cmake"), "w", encoding="utf-8") as file:
-            file.write("cmake_minimum_required(VERSION 3.25)\n"
+            file.write("cmake_minimum_required(VERSION 4.4)\n"
                        f"find_package(holdfast {number} REQUIRED PATHS {self.folder} NO_DEFAULT_PATH)\n")
         major, minor, patch = map(int, number.split("."))
         for later in (number, f"{major}.{minor}.{patch + 1}", f"{major}.{minor + 1}.0", f"{major + 1}.0.0"):

@@ -101,6 +101,15 @@ class Contents(harness.TestCase):
                      "share/doc/holdfast-orders/orders.openapi.yaml"):
             self.assertIn(f" ./usr/{name}\n", listing)
 
+    def test_each_program_loads_the_cpp_runtime_of_its_package(self):
+        """Debian's own is too old, although the machine that builds the packages has a newer one."""
+        for name in ("holdfast", *STORES):
+            tree = pathlib.Path(self.path(name))
+            output_of("dpkg-deb", "--extract", package_of(name), tree)
+            for program in (tree / "usr/bin").iterdir():
+                loaded = re.search(r"libstdc[+][+][.]so[.]6 => (\S+)", output_of("ldd", program))[1]
+                self.assertEqual(pathlib.Path(loaded).resolve().parent, (tree / "usr/lib" / name).resolve())
+
     def test_each_package_has_the_manual(self):
         """The units, the man pages and `--help` name its pages."""
         pages = glob.glob("docs/**/*.*", root_dir=REPOSITORY, recursive=True)

@@ -288,9 +288,11 @@ class Contents(harness.TestCase):
         shipped = {os.path.basename(path) for path in output_of("dpkg-query", "--listfiles", *debian).splitlines()}
         bundled = {path.name for path in (INSTALLED / f"lib/holdfast-{VERSION}/lib/holdfast").glob("**/*.so*")}
         self.assertIn("libc.so.6", bundled)
-        self.assertEqual(bundled - shipped, set())
+        self.assertEqual(bundled - shipped, {"libstdc++.so.6", "libgcc_s.so.1"})
+        self.assertEqual(packages["gcc"]["version"], output_of("g++", "-dumpfullversion").strip())
         licences = INSTALLED / "share/doc/holdfast/licenses"
-        for name in (*output_of("dpkg-query", "-W", "-f=${source:Package}\n", *debian).split(), "preact", "uplot"):
+        for name in (*output_of("dpkg-query", "-W", "-f=${source:Package}\n", *debian).split(), "gcc", "preact",
+                     "uplot"):
             self.assertRegex((licences / f"{name}.txt").read_text("utf-8"), "(?i)copyright|licen[cs]e")
 
 
