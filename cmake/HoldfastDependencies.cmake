@@ -57,6 +57,8 @@ endif()
 if(HOLDFAST_TESTS)
   find_package(GTest CONFIG REQUIRED)
   find_package(rapidcheck CONFIG REQUIRED)
+  # Its templates use std::aligned_storage, which C++23 deprecates. clang warns where a test instantiates them.
+  target_compile_options(rapidcheck INTERFACE -Wno-deprecated-declarations)
   pkg_check_modules(hiredis REQUIRED IMPORTED_TARGET GLOBAL hiredis)
   # Its -D_FILE_OFFSET_BITS=64 changes nothing on 64 bits, but would rule out the precompiled header.
   set_target_properties(PkgConfig::hiredis PROPERTIES INTERFACE_COMPILE_OPTIONS "")

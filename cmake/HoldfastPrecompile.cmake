@@ -30,4 +30,11 @@ function(holdfast_precompile target headers)
   target_compile_options(${target} PRIVATE -pthread -Wpedantic ${ARGN})
   target_link_libraries(${target} PRIVATE fmt::fmt)
   target_precompile_headers(${target} REUSE_FROM ${shared})
+  # clang 22 can lose the virtual functions of std::format, with which GoogleTest prints durations, and the test then
+  # fails to link. It keeps them if a vtable is the first thing that a file uses after the precompiled header.
+  if(headers STREQUAL "test" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    file(CONFIGURE OUTPUT "${PROJECT_BINARY_DIR}/first_vtable.h" CONTENT
+         "struct FirstVtable { virtual ~FirstVtable() = default; };\ninline FirstVtable first_vtable;\n")
+    target_compile_options(${target} PRIVATE "SHELL:-Xclang -include -Xclang '${PROJECT_BINARY_DIR}/first_vtable.h'")
+  endif()
 endfunction()

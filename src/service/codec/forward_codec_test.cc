@@ -182,7 +182,7 @@ TEST(ForwardCodec, WhatIsCutOffOrTooLongIsRefused) {
 
 TEST(ForwardCodec, AReaderOfLevelSixLosesOnlyTheLastSuccessOfALock) {
   core::ResourceView view;
-  view.queue.push_back({.share = core::Share{4}});
+  view.queue.emplace_back().share = core::Share{4};
   view.last_success = core::RunView{"job", {"v1", "ann"}};
   const ForwardAnswer answer = core::View(std::move(view));
   for (const std::uint32_t level : {6U, 7U}) {

@@ -36,7 +36,8 @@ class MetricsTest : public testing::Test {
                         .stats = stats_,
                         .watchers = 3,
                         .fronts = fronts,
-                        .telemetry = telemetry_});
+                        .telemetry = telemetry_,
+                        .may_see_pool = {}});
   }
   void Expect(std::initializer_list<const char*> lines) {
     const std::string text = Text();
