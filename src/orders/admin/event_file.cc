@@ -27,7 +27,7 @@ Result<std::optional<Event>> ParseEventLine(std::string_view line, bool is_last)
                            "it as plain UTF-8");
   }
   const std::vector<std::string> text = LinesOf(line);
-  if (!text.empty() && (text[0].starts_with('[') || text[0].find('\r') != line.npos)) {
+  if (text.size() > 1 || (!text.empty() && text[0].starts_with('['))) {
     return InvalidArgument(
         "from", "JSON Lines",
         "the file must have one event per line, each ending with LF, and no enclosing list");

@@ -70,6 +70,12 @@ class RotatedFiles(Case):
         packed.write_bytes(packed.read_bytes()[:-20])
         self.assertTrue(self.recover("events.2", "events.1", packed.name, code=75)[0]["last_line_unfinished"])
 
+    def test_a_line_with_several_events_is_refused(self):
+        lines = pathlib.Path(self.path("events.2")).read_bytes().splitlines()
+        for separator, cause in ((b"\r", "one event per line"), (b"", "not JSON")):
+            pathlib.Path(self.path("joined")).write_bytes(separator.join(lines) + b"\n")
+            self.assertIn(cause, self.recover("joined", code=64)[0]["error"]["message"])
+
     def test_an_empty_file_shows_nothing_and_a_mistyped_name_changes_nothing(self):
         pathlib.Path(self.path("empty")).touch()
         self.assertTrue(self.recover("empty", code=75)[0]["unconnected"])
