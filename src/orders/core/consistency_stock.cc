@@ -181,11 +181,11 @@ Task<Status> RecountStock(StoreClient& store, CheckOptions options, ConsistencyR
            "only the periodic check continues from a checkpoint");
   report.highest_epoch = std::max(report.highest_epoch, store.seal().epoch);
   Sums sums;
-  Shard Readings::*reading = &Readings::before;
+  bool is_first_scan = true;
   const RecordVisitor read_shard = [&](const Record& record, std::vector<Write>& /*writes*/) {
     const auto shard = SplitKey(GetText(record, kId));
     Readings& readings = sums.shards[shard];
-    readings.*reading = ParseShard(record);
+    (is_first_scan ? readings.before : readings.after) = ParseShard(record);
     readings.stored = ParseItem(shard.first, record);
   };
   const PageQuery stock{.table = Table::kStock};
@@ -193,7 +193,7 @@ Task<Status> RecountStock(StoreClient& store, CheckOptions options, ConsistencyR
   HF_CO_RETURN_IF_ERROR(status);
   status = co_await SumLedger(store, options, sums, report);
   HF_CO_RETURN_IF_ERROR(status);
-  reading = &Readings::after;
+  is_first_scan = false;
   status = co_await ScanTable(store, Cause::kConsistency, stock, read_shard);
   HF_CO_RETURN_IF_ERROR(status);
   const std::vector<Write> writes = CheckShards(

@@ -120,8 +120,11 @@ int PrintSlotFences(const Invocation& invocation, std::uint64_t count) {
     return Fail(invocation, fences.error().WithContext("under `holdfast lock NAME --`"));
   }
   for (const std::string& fence : *fences) {
-    invocation.format == Format::kJson ? PrintLine(invocation.format, {{"fence", fence}})
-                                       : PrintRaw(fence + "\n");
+    if (invocation.format == Format::kJson) {
+      PrintLine(invocation.format, {{"fence", fence}});
+    } else {
+      PrintRaw(fence + "\n");
+    }
   }
   return kDone;
 }

@@ -316,9 +316,10 @@ class PlanImport {
   }
 
   int Finish() const {
-    return counts_.rows == file_.rows.size()
-               ? PrintReport({{"outcome", "OK"}}, kDone)
-               : PrintReport({{"outcome", "CANCELLED"}}, kNotAcquired);
+    if (counts_.rows == file_.rows.size()) {
+      return PrintReport({{"outcome", "OK"}}, kDone);
+    }
+    return PrintReport({{"outcome", "CANCELLED"}}, kNotAcquired);
   }
 
   int PrintReport(Object output, ExitCode code) const {

@@ -257,9 +257,11 @@ Object JsonOutput(const SimulationReport& report) {
   const auto append = [&output](const Object& fields) {
     output.insert(output.end(), fields.begin(), fields.end());
   };
-  append(report.leased() ? Object{{"rate_milli", report.spec.limit.rate},
-                                  {"burst_milli", report.spec.limit.burst}}
-                         : LimitFields(report.plan.limit));
+  if (report.leased()) {
+    append({{"rate_milli", report.spec.limit.rate}, {"burst_milli", report.spec.limit.burst}});
+  } else {
+    append(LimitFields(report.plan.limit));
+  }
   append({{"shadow", report.shadow()},
           {"first_second", report.demand.ShowSecond(0)},
           {"length_ms", ToMillis(Seconds(report.demand.seconds))}});

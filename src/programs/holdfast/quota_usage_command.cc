@@ -71,8 +71,8 @@ class UsagePrinter {
       return Fail(invocation_, status.error());
     }
     if (invocation_.format == Format::kJson) {
-      const Object end = status.ok() ? Object{{"outcome", "OK"}, {"pool", pool_.name}}
-                                     : ErrorAnswer(status.error());
+      const Object complete = {{"outcome", "OK"}, {"pool", pool_.name}};
+      const Object end = status.ok() ? complete : ErrorAnswer(status.error());
       PrintRaw("]," + ToJson(end).substr(1) + "\n");
     } else if (!status.ok()) {
       PrintError(Format::kText, status.error().WithContext("the list is incomplete"));
