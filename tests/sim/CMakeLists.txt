@@ -23,8 +23,6 @@ simulation_test(mixed_resumed_transfer holdfast-sim --mixed --seed 506442639008)
 simulation_test(mixed_101 holdfast-sim --mixed --first 101 --seeds 400)
 simulation_test(fleet holdfast-sim --fleet --seeds 40)
 simulation_test(orders holdfast-orders-sim --seeds 300)
-# A delayed write moves the time back before which events have been removed, unless it has a condition.
-simulation_test(orders_late_seal_write holdfast-orders-sim --seed 815519270023)
 simulation_test(orders_301 holdfast-orders-sim --first 301 --seeds 700)
 
 # These try the seeds in planted_seeds.txt first. If one no longer catches its bug, the test searches for another,

@@ -9,7 +9,7 @@
 #include "holdfast/result.h"
 #include "orders/core/event.h"
 
-struct gzFile_s;
+struct gzFile_s;  // NOLINT(readability-identifier-naming): zlib declares it.
 
 namespace holdfast::orders {
 

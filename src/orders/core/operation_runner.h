@@ -47,8 +47,7 @@ class OperationRunner {
  public:
   // `single_commit` means the same as in Settings.
   OperationRunner(StoreClient& store, StockReader& stock, Planner& planner,
-                  const RecoveryPolicy& recovery, AuditLog& audit, bool single_commit,
-                  Metrics& metrics)
+                  const RecoveryPolicy& recovery, AuditLog& audit, bool single_commit)
       : single_commit_(single_commit),
         store_(store),
         stock_(stock),
@@ -56,7 +55,7 @@ class OperationRunner {
         recovery_(recovery),
         audit_(audit),
         env_(store.env()),
-        metrics_(metrics) {}
+        metrics_(store.metrics()) {}
 
   // Should be run once at the start, so that the first event names the operation before it.
   Task<> StartChain() { return chain_.Start(store_); }

@@ -15,7 +15,7 @@ OrderService::OrderService(Settings settings, Store& store, Environment& env, Pe
       planner_(settings_, store_.seal(), stock_, env),
       audit_(settings_.name, store_, env),
       recovery_(settings_.reconcile_after, settings_.give_up_after, env),
-      operations_(store_, stock_, planner_, recovery_, audit_, settings_.single_commit, metrics_),
+      operations_(store_, stock_, planner_, recovery_, audit_, settings_.single_commit),
       reconciler_(store_, operations_, recovery_, audit_, env, metrics_),
       relay_(settings_.region, store_, schedule_, metrics_),
       mirror_(store_, stock_, metrics_),

@@ -60,11 +60,10 @@ Failure WrongCurrency(const Item& item, const std::string& currency) {
 
 // Fills in the shards that supply `demand`. Returns nothing on success, and otherwise the failure
 // or error that replaces the plan.
-Task<std::optional<Plan>> FindUnits(RetryContext& retry, StockReader& reader, StockRounds& rounds,
-                                    const std::string& id, const std::string& item, Demand& demand,
-                                    bool optimistic) {
+Task<std::optional<Plan>> FindUnits(RetryContext& retry, StockRounds& rounds, const std::string& id,
+                                    const std::string& item, Demand& demand, bool optimistic) {
   if (optimistic && !rounds.WasShort(item, demand.quantity)) {
-    const Result<Item> known = co_await reader.ReadCachedItem(retry, item, "");
+    const Result<Item> known = co_await rounds.reader().ReadCachedItem(retry, item, "");
     if (known.ok() && known->shards > 0) {
       demand.allocations.push_back({PickBucket(id, known->shards), demand.quantity});
       co_return std::nullopt;
@@ -283,7 +282,7 @@ Task<Plan> Planner::PlanLines(RetryContext& retry, Effect effect, const Order* b
     std::vector<Task<std::optional<Plan>>> searches;
     for (; demand != demands.end() && searches.size() < kItemsAtOnce; ++demand) {
       searches.push_back(
-          FindUnits(retry, stock_, rounds_, after.id, demand->first, demand->second, optimistic));
+          FindUnits(retry, rounds_, after.id, demand->first, demand->second, optimistic));
     }
     for (const auto& search : searches) {
       std::optional<Plan> alternative = co_await search;
@@ -360,7 +359,7 @@ Task<Plan> Planner::PlanIntake(RetryContext& retry, LedgerEntry entry, const Req
 Task<Plan> Planner::PlanWithdrawal(RetryContext& retry, LedgerEntry entry, const Request& request) {
   Demand demand{.quantity = std::abs(request.quantity)};
   std::optional<Plan> alternative =
-      co_await FindUnits(retry, stock_, rounds_, entry.operation, request.item, demand, false);
+      co_await FindUnits(retry, rounds_, entry.operation, request.item, demand, false);
   if (alternative.has_value()) {
     co_return std::move(*alternative);
   }

@@ -30,6 +30,7 @@ class StockRounds {
   Task<Result<Round>> Read(RetryContext& retry, const std::string& item);
   // Returns whether the last round found fewer than `quantity` units. It may be of any age.
   bool WasShort(const std::string& item, std::int64_t quantity) const;
+  StockReader& reader() const { return reader_; }
 
  private:
   struct ItemRounds {

@@ -43,6 +43,7 @@ class StoreClient {
   Duration retry_timeout() const { return retry_timeout_; }
   // Returns the environment whose clock measures deadlines.
   Environment& env() const { return env_; }
+  Metrics& metrics() const { return metrics_; }
 
  private:
   Task<StoreResponse> SendQueued(const StoreRequest& request, std::set<std::string> items,

@@ -6,6 +6,7 @@
 #include "orders/core/demoting_sink.h"
 #include "orders/core/replay.h"
 #include "orders/core/retention.h"
+#include "orders/core/seal_access.h"
 #include "tools/orders_sim/scenario_fixture.h"
 
 namespace holdfast::orders {
@@ -334,6 +335,21 @@ TEST_F(Recovery, AHomeStopsWhenItsMirrorWasPromotedAfterIt) {
     env.Run(sink.Deliver(event));
     EXPECT_EQ(ParseSeal(store.Peek(SealKey())).role, role);
   }
+}
+
+TEST_F(Recovery, ADelayedWriteDoesNotMoveTheRetentionTimeBack) {
+  const auto announce = [&](WallTime before) {
+    Seal seal = service->store().seal();
+    seal.events_removed_before = before;
+    return env.Run(ChangeSeal(service->store(), seal));
+  };
+  const WallTime first(Seconds(10));
+  const WallTime second(Seconds(20));
+  Intercept<Write>(1, [](const StoreRequest&) { return std::nullopt; });
+  ASSERT_TRUE(announce(first).ok());
+  ASSERT_TRUE(announce(second).ok());
+  Apply(intercepted.at(0));
+  EXPECT_EQ(ParseSeal(store.Peek(SealKey())).events_removed_before, second);
 }
 
 TEST_F(Recovery, RetentionKeepsWhatARetryAndAReplayNeed) {
