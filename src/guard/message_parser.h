@@ -2,6 +2,7 @@
 // it forwards a message, so that client and upstream always agree on where it ends. It does no I/O.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>

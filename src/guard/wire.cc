@@ -63,7 +63,7 @@ class AsioSocket final : public AsyncSocket {
   Task<Status> Connect(const std::string& host, const std::string& port) override {
     tcp::resolver resolver(socket_.get_executor());
     const auto found = std::make_shared<tcp::resolver::results_type>();
-    const Task<AsioError> resolving = Await([&](auto handler) {
+    const Task<AsioError> resolving = Await([&](const auto& handler) {
       resolver.async_resolve(
           host, port, tcp::resolver::numeric_service,
           [found, handler](const AsioError& error, const tcp::resolver::results_type& results) {

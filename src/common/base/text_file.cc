@@ -23,7 +23,7 @@ Result<std::string> ReadTextFile(const std::string& path, std::size_t bytes_max)
   std::string text;
   if (file != nullptr) {
     std::array<char, 4096> piece{};
-    for (std::size_t size = 1; size > 0;) {
+    for (std::size_t size = piece.size(); size == piece.size();) {
       size = std::fread(piece.data(), 1, piece.size(), file.get());
       text.append(piece.data(), size);
       if (text.size() > bytes_max) {

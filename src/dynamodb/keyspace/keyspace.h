@@ -3,6 +3,7 @@
 // and rocks_keyspace.h.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>

@@ -9,7 +9,7 @@
 #include "holdfast/result.h"
 #include "orders/core/event.h"
 
-struct gzFile_s;  // NOLINT(readability-identifier-naming): zlib declares it.
+struct gzFile_s;
 
 namespace holdfast::orders {
 
