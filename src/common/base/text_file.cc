@@ -23,8 +23,8 @@ Result<std::string> ReadTextFile(const std::string& path, std::size_t bytes_max)
   std::string text;
   if (file != nullptr) {
     std::array<char, 4096> piece{};
-    for (std::size_t size = piece.size(); size == piece.size();) {
-      size = std::fread(piece.data(), 1, piece.size(), file.get());
+    while (std::feof(file.get()) == 0 && std::ferror(file.get()) == 0) {
+      const std::size_t size = std::fread(piece.data(), 1, piece.size(), file.get());
       text.append(piece.data(), size);
       if (text.size() > bytes_max) {
         return InvalidArgument("file", std::to_string(bytes_max) + " bytes", path + " is too long");
