@@ -27,7 +27,8 @@ void ShopActors::Open(Duration length, TaskGroup& tasks) {
     }
   }
   for (std::int64_t buyers = env_.Between(3, 8); buyers > 0; --buyers) {
-    tasks.Add(RunCheckout(checkouts_.emplace_back(MakeCheckout()), env_.RandomDuration(length)));
+    const Duration delay = env_.RandomDuration(length);
+    tasks.Add(RunCheckout(checkouts_.emplace_back(MakeCheckout()), delay));
   }
 }
 
