@@ -36,7 +36,7 @@ Status EventImport::ApplyFile(EventFileReader& file) {
     if (!applied.ok()) {
       return applied.error().WithContext(file.position());
     }
-    if (*applied == ApplyResult::kTooEarly) {
+    if (*applied == ApplyResult::kTooEarly && early_events_ == EarlyEvents::kApplyLater) {
       early_.emplace(std::pair(event.epoch, event.seq), ToJson(event));
     } else {
       HF_RETURN_IF_ERROR(Record(event, *applied, Source::kFile));

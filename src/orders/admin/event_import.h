@@ -13,17 +13,21 @@
 
 namespace holdfast::orders {
 
-// The sources may be given in any order, and may overlap.
+// The sources may overlap.
 class EventImport {
  public:
-  explicit EventImport(ServiceHost& host) : host_(host) {}
+  // What happens to an event of a file that comes before an earlier one of its order.
+  enum class EarlyEvents { kReport, kApplyLater };
+
+  EventImport(ServiceHost& host, EarlyEvents early_events)
+      : host_(host), early_events_(early_events) {}
 
   // Must be called first.
   Status Begin();
   Status ApplyFile(EventFileReader& file);
   // Reads the whole ledger of `source`, which may keep running. Memory does not grow with its size.
   Status ApplyLedger(const AdminClient& source);
-  // Applies the events that came before an earlier one of their order, and reports on all of them.
+  // Applies the events that were kept for later, and reports on all events.
   Result<ImportedEvents> Finish();
 
  private:
@@ -32,6 +36,7 @@ class EventImport {
   Status ApplyBatch(const AdminClient& source, const std::vector<Event>& events);
 
   ServiceHost& host_;
+  const EarlyEvents early_events_;
   SourceCoverage coverage_;
   // The JSON of the events that came too early, by their epoch and seq.
   std::multimap<std::pair<std::int64_t, std::int64_t>, std::string> early_;

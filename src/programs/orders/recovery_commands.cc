@@ -9,7 +9,7 @@ namespace {
 Result<ImportedEvents> RollForward(ServiceHost& host, const Seal& seal, EventSources& source) {
   OrderService& service = host.service();
   const Status begun = host.loop().Run(BeginRollForward(service.store(), service.checker(), seal));
-  return begun.ok() ? source.ApplyTo(host) : begun.error();
+  return begun.ok() ? source.ApplyTo(host, EventImport::EarlyEvents::kApplyLater) : begun.error();
 }
 
 // The common part of repair, recover and promote, which differ in `recovery`.

@@ -42,7 +42,8 @@ int RunFollow(const cli::Invocation& invocation, const ServiceOptions& options, 
   if (!host.ok()) {
     return Fail(invocation, host.error());
   }
-  const Result<ImportedEvents> counts = source.ApplyTo(**host);
+  // Scripts rely on `too_early` and its exit code, after which they run the command again.
+  const Result<ImportedEvents> counts = source.ApplyTo(**host, EventImport::EarlyEvents::kReport);
   // A mirror may be filled piece by piece, so a gap between orders is reported but is no failure.
   return counts.ok() ? Show(invocation, ToJson(*counts),
                             counts->is_applied() ? cli::kDone : cli::kNotAcquired)
@@ -173,8 +174,9 @@ Status EventSources::Open(const ServiceOptions& options) {
   return {};
 }
 
-Result<ImportedEvents> EventSources::ApplyTo(ServiceHost& host) {
-  EventImport import(host);
+Result<ImportedEvents> EventSources::ApplyTo(ServiceHost& host,
+                                             EventImport::EarlyEvents early_events) {
+  EventImport import(host, early_events);
   HF_RETURN_IF_ERROR(import.Begin());
   for (auto& source : sources_) {
     auto* file = std::get_if<EventFileReader>(&source);

@@ -38,7 +38,7 @@ class EventSources {
  public:
   // Call this before the target is opened, so that a mistyped source creates no store.
   Status Open(const ServiceOptions& options);
-  Result<ImportedEvents> ApplyTo(ServiceHost& host);
+  Result<ImportedEvents> ApplyTo(ServiceHost& host, EventImport::EarlyEvents early_events);
 
  private:
   std::vector<std::variant<EventFileReader, AdminClient>> sources_;

@@ -300,6 +300,11 @@ class ToMirror(Case):
                                      for result in ("applied", "repeated", "too_early")])
         self.assert_has(self.tool("compare", self.api.url, mirror.url), equal=True)
 
+    def test_a_file_that_is_out_of_order_needs_a_second_run(self):
+        receipt, held, confirmed, cancelled = self.history()
+        self.assert_has(self.apply(receipt, held, cancelled, confirmed, code=75), applied=3, too_early=1)
+        self.assert_has(self.apply(receipt, held, cancelled, confirmed), applied=1, too_early=0)
+
     def test_a_file_is_applied_as_far_as_it_can_be(self):
         receipt, held, confirmed, cancelled = events = self.history()
         self.assert_has(self.apply(receipt, held, held, cancelled, code=75), applied=2, repeated=1, too_early=1)
