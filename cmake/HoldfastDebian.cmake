@@ -16,7 +16,8 @@ function(_holdfast_debian_documents component documents)
 endfunction()
 
 _holdfast_debian_documents(debian ${CMAKE_INSTALL_DOCDIR})
-_holdfast_debian(debian lib/holdfast ${runtime_libraries})
+# One folder higher, CPack would take them for public libraries and add a trigger for ldconfig.
+_holdfast_debian(debian lib/holdfast/runtime ${runtime_libraries})
 _holdfast_debian(debian /etc/holdfast "${deploy}/holdfast.toml")
 _holdfast_debian(debian /etc/default "${deploy}/agent/holdfast-agent.default" RENAME holdfast-agent)
 _holdfast_debian(debian /etc/logrotate.d "${deploy}/debian/logrotate" RENAME holdfast)
@@ -31,7 +32,7 @@ set(conffiles_orders "/etc/holdfast-orders/orders.toml\n")
 foreach(store IN ITEMS dynamodb orders)
   set(package holdfast-${store})
   _holdfast_debian_documents(debian_${store} ${CMAKE_INSTALL_DOCDIR}-${store})
-  _holdfast_debian(debian_${store} lib/${package} ${runtime_libraries})
+  _holdfast_debian(debian_${store} lib/${package}/runtime ${runtime_libraries})
   _holdfast_debian(debian_${store} /lib/systemd/system "${deploy}/${store}/${package}.service")
   _holdfast_debian(debian_${store} /etc/default "${deploy}/${store}/${package}.default" RENAME ${package})
 

@@ -38,7 +38,7 @@ endforeach()
 add_custom_target(holdfast_runtime DEPENDS ${runtime_libraries})
 
 function(_holdfast_install_program program component package)
-  set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/${package}")
+  set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/${package}/runtime")
   install(TARGETS ${program} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT ${component} OPTIONAL)
   _holdfast_install_gzipped("${deploy}/debian/${program}.1" DESTINATION ${CMAKE_INSTALL_MANDIR}/man1
                             COMPONENT ${component})

@@ -108,7 +108,7 @@ class Contents(harness.TestCase):
             output_of("dpkg-deb", "--extract", package_of(name), tree)
             for program in (tree / "usr/bin").iterdir():
                 loaded = re.search(r"libstdc[+][+][.]so[.]6 => (\S+)", output_of("ldd", program))[1]
-                self.assertEqual(pathlib.Path(loaded).resolve().parent, (tree / "usr/lib" / name).resolve())
+                self.assertEqual(pathlib.Path(loaded).resolve().parent, (tree / f"usr/lib/{name}/runtime").resolve())
 
     def test_each_package_has_the_manual(self):
         """The units, the man pages and `--help` name its pages."""
