@@ -39,7 +39,9 @@ class Post {
 NODE = """const grpc = require("@grpc/grpc-js");
 const [, root, address] = process.argv;
 const files = require("@grpc/proto-loader").loadSync("holdfast/v1/locks.proto", {includeDirs: [root]});
-const locks = new (grpc.loadPackageDefinition(files).holdfast.v1.Locks)(address, grpc.credentials.createSsl());
+// grpc-js would pass the IP address as the TLS server name, which Node refuses. "tls" is the certificate's name.
+const locks = new (grpc.loadPackageDefinition(files).holdfast.v1.Locks)(
+    address, grpc.credentials.createSsl(), {"grpc.ssl_target_name_override": "tls"});
 const code = (method, request, options = {}) =>
     new Promise(resolve => locks[method](request, options, error => resolve(error?.code ?? 0)));
 (async () => {
