@@ -54,6 +54,9 @@ function(e2e_test name)
 endfunction()
 
 file(GLOB programs RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "*/*_test.py")
+if(NOT HOLDFAST_BENCHES)
+  list(FILTER programs EXCLUDE REGEX "/bench_deployed_test[.]py$")  # It needs programs of bench/.
+endif()
 foreach(program IN LISTS programs)
   string(REGEX REPLACE ".*/(.*)_test\\.py$" "\\1" name "${program}")
   e2e_test(${name} Python3::Interpreter tests/e2e/${program} $<TARGET_FILE:holdfast>)
