@@ -42,7 +42,7 @@ def package_groups(test: Test) -> tuple[str, ...]:
     if test.name.startswith("clients."):
         return ("--clients",)
     if test.name in ("model.formal", "lint.check_models"):
-        return ("g++", "spin")
+        return ("spin",)
     if test.name.startswith(("e2e.", "bench_", "integration_etcd.")):
         return ("--slow", "--clients", "--artifacts", "--release")
     return ("openssl",) if test.name.startswith("integration_") else ()
