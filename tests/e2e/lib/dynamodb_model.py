@@ -42,6 +42,9 @@ def model():
     # The model requires at least 1, but the responses in the examples of the AWS CLI have 0.
     throughput = loaded["shapes"]["ProvisionedThroughputDescription"]
     throughput["members"]["NumberOfDecreasesToday"]["shape"] = "NonNegativeLongObject"
+    # This member has the shape of the request, but its documentation says that it is empty if all keys were read.
+    loaded["shapes"]["UnprocessedKeys"] = loaded["shapes"]["BatchGetRequestMap"] | {"min": 0}
+    loaded["shapes"]["BatchGetItemOutput"]["members"]["UnprocessedKeys"]["shape"] = "UnprocessedKeys"
     return loaded
 
 
