@@ -181,7 +181,7 @@ Task<Status> RecountStock(StoreClient& store, CheckOptions options, ConsistencyR
            "only the periodic check continues from a checkpoint");
   report.highest_epoch = std::max(report.highest_epoch, store.seal().epoch);
   Sums sums;
-  bool is_first_scan = true;
+  bool is_first_scan = true;  // g++ 16 crashes on a coroutine's local pointer to a member.
   const RecordVisitor read_shard = [&](const Record& record, std::vector<Write>& /*writes*/) {
     const auto shard = SplitKey(GetText(record, kId));
     Readings& readings = sums.shards[shard];
