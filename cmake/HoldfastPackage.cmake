@@ -29,7 +29,8 @@ endfunction()
 # The programs need a newer C++ runtime than Debian has, so releases bring the compiler's. These are stripped copies.
 set(runtime_libraries "")
 foreach(name IN ITEMS libstdc++.so.6 libgcc_s.so.1)
-  execute_process(COMMAND g++ -print-file-name=${name} OUTPUT_VARIABLE library OUTPUT_STRIP_TRAILING_WHITESPACE)
+  execute_process(COMMAND "${HOLDFAST_GXX}" -print-file-name=${name}
+                  OUTPUT_VARIABLE library OUTPUT_STRIP_TRAILING_WHITESPACE)
   set(copy "${PROJECT_BINARY_DIR}/runtime/${name}")
   add_custom_command(OUTPUT "${copy}" DEPENDS "${library}" VERBATIM
                      COMMAND "${CMAKE_STRIP}" --strip-unneeded --remove-section=.comment -o "${copy}" "${library}")

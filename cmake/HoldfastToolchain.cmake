@@ -8,13 +8,20 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 
+# The GCC whose standard library the programs use, and whose runtime libraries a release includes.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  set(HOLDFAST_GXX "${CMAKE_CXX_COMPILER}" CACHE INTERNAL "")
+else()
+  set(HOLDFAST_GXX g++ CACHE INTERNAL "")
+endif()
+
 # clang would take the standard library of the distribution's g++, which can be much older than the g++ on the PATH.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  execute_process(COMMAND g++ -dumpfullversion OUTPUT_VARIABLE gcc_version OUTPUT_STRIP_TRAILING_WHITESPACE)
+  execute_process(COMMAND ${HOLDFAST_GXX} -dumpfullversion OUTPUT_VARIABLE gcc_version OUTPUT_STRIP_TRAILING_WHITESPACE)
   if(NOT gcc_version VERSION_GREATER_EQUAL 16)
     message(FATAL_ERROR "Holdfast needs the standard library of GCC 16. Put its g++ on the PATH.")
   endif()
-  execute_process(COMMAND g++ -print-libgcc-file-name OUTPUT_VARIABLE libgcc COMMAND_ERROR_IS_FATAL ANY)
+  execute_process(COMMAND ${HOLDFAST_GXX} -print-libgcc-file-name OUTPUT_VARIABLE libgcc COMMAND_ERROR_IS_FATAL ANY)
   cmake_path(GET libgcc PARENT_PATH gcc_folder)
   cmake_path(NORMAL_PATH gcc_folder)
   add_compile_options("--gcc-install-dir=${gcc_folder}")

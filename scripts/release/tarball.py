@@ -67,7 +67,7 @@ def assemble(build: Build, etcd: Etcd | None, root: pathlib.Path) -> set[third_p
         (root / "libexec").mkdir()
         shutil.copy(etcd.program, root / "libexec" / ETCD_NAME)
     packages = third_party.owners_of(bundle_programs(build, root))
-    packages |= {third_party.gcc_runtime(), *third_party.compiled_in(build, packages)}
+    packages |= {third_party.gcc_runtime(build), *third_party.compiled_in(build, packages)}
     third_party.add_licences(root / LICENCES, packages)
     if etcd:
         run(root / "libexec" / ETCD_NAME, "--version")  # It must also run with the bundled loader.

@@ -53,9 +53,10 @@ def debian_package(name: str) -> Package:
     return Package(name, version, purl, f"{source}={source_version}", pathlib.Path("/usr/share/doc", name, "copyright"))
 
 
-def gcc_runtime() -> Package:
+def gcc_runtime(build: Build) -> Package:
     """Returns the compiler's libstdc++ and libgcc_s. Debian's older version of them has the same licence."""
-    version = run("g++", "-dumpfullversion").strip()
+    compiler, = re.findall(r"^HOLDFAST_GXX:\w+=(.+)$", (build.folder / "CMakeCache.txt").read_text("utf-8"), re.M)
+    version = run(compiler, "-dumpfullversion").strip()
     return Package("gcc", version, f"pkg:generic/gcc@{version}", f"gcc={version}", debian_package("libstdc++6").licence)
 
 
