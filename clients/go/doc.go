@@ -21,4 +21,4 @@
 package holdfast
 
 // Version is the version of this library.
-const Version = "0.3.0"
+const Version = "0.4.0"

@@ -25,7 +25,7 @@ spec:
       initContainers:
         # The kubelet makes both folders for root.
         - name: folders
-          image: holdfast:0.3.0
+          image: holdfast:0.4.0
           command: [chown, "7420", /run/holdfast, /var/lib/holdfast]
           securityContext:
             runAsUser: 0
@@ -35,7 +35,7 @@ spec:
             - {name: state, mountPath: /var/lib/holdfast}
       containers:
         - name: agent
-          image: holdfast:0.3.0
+          image: holdfast:0.4.0
           command: [holdfast, agent]
           args:
             - --sessions

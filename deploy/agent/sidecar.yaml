@@ -21,7 +21,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: agent
-          image: holdfast:0.3.0
+          image: holdfast:0.4.0
           restartPolicy: Always
           command: [holdfast, agent]
           args:
@@ -53,7 +53,7 @@ spec:
             - {name: token, mountPath: /etc/holdfast/token, readOnly: true}
       containers:
         - name: worker
-          image: holdfast:0.3.0
+          image: holdfast:0.4.0
           command: [sh, -c, "while sleep 5; do holdfast lock jobs/report -- date; done"]
           env:
             - {name: HOLDFAST_ENDPOINTS, value: "unix:/run/holdfast/agent.sock"}

@@ -1,7 +1,7 @@
 # Three nodes with TLS, authentication and their own etcd. They share one machine, so this is for trials.
 # docs/operating/containers.md#run-a-cluster has the commands. CHANGELOG.md says how to upgrade from 0.2.0.
 x-container: &container
-  image: holdfast:0.3.0
+  image: holdfast:0.4.0
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

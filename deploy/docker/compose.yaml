@@ -2,7 +2,7 @@
 #   docker compose -f deploy/docker/compose.yaml up
 services:
   holdfast:
-    image: holdfast:0.3.0
+    image: holdfast:0.4.0
     # Inside of the container the server must listen to all addresses; `ports` lets only this machine
     # in. For others set up TLS and identities, and drop --insecure.
     command:

@@ -20,6 +20,6 @@ configMapGenerator:
     files: [holdfast.toml]
 images:
   - name: holdfast
-    newTag: 0.3.0
+    newTag: 0.4.0
   - name: holdfast-etcd
     newTag: "3.4"

@@ -3,7 +3,7 @@ module example.com/holdfast-examples
 go 1.19
 
 require (
-	example.com/holdfast v0.3.0
+	example.com/holdfast v0.4.0
 	github.com/lib/pq v1.10.9
 )
 

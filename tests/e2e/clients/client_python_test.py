@@ -51,7 +51,7 @@ def setUpModule():
     for words in (["init"], ["add", "."], ["commit", "-m", "Add the library"]):
         call(*git, *words)
     call(PYTHON, "-m", "build", "--no-isolation", "--outdir", FOLDER / "dist", source, cwd=FOLDER)
-    install(FOLDER / "dist/holdfast_client-0.3.0-py3-none-any.whl", "wheel")
+    install(FOLDER / "dist/holdfast_client-0.4.0-py3-none-any.whl", "wheel")
 
 
 class Case(agents.TestCase):

@@ -30,7 +30,7 @@ from ._time import now
 # Generated gRPC stubs are the namespace package `holdfast.v1`, which this package would otherwise hide.
 __path__ = pkgutil.extend_path(__path__, __name__)
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 __all__ = [
     "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncLockSet", "AsyncSession", "AsyncStream", "Attempt", "BaseLock",
