@@ -40,7 +40,7 @@ limits::Reason ReasonOfLeased(const LeasedTake& take) {
 
 bool AwaitsLease(const LeasedTake& take) {
   const client::LeasedPool& pool = *take.pool;
-  return pool.burst.load(std::memory_order_relaxed) == 0 && take.needed() > 0 &&
+  return pool.burst.load(std::memory_order_acquire) == 0 && take.needed() > 0 &&
          !pool.bucket.shadow() &&
          pool.availability.load(std::memory_order_relaxed) == PoolAvailability::kAvailable;
 }

@@ -137,7 +137,7 @@ std::shared_ptr<client::LeasedPool> PoolRouter::RouteName(const std::string& nam
                                                           bool has_looked_up, BootTime now,
                                                           PriceRoute& route) {
   if (auto pool = leases_ == nullptr ? nullptr : leases_->FindExisting(name)) {
-    if (pool->burst.load(std::memory_order_relaxed) == 0) {
+    if (pool->burst.load(std::memory_order_acquire) == 0) {
       const std::lock_guard until_shadow_flag_is_set(adding_mutex_);
     }
     if (pool->availability != client::PoolAvailability::kUnknownPool) {

@@ -281,7 +281,8 @@ void QuotaLeases::PublishSize(const std::string& name, LeasedPool& pool) const {
   const bucket::Offer* offer = manager_.FindAppliedOffer(name);
   const QuotaSize size = offer == nullptr ? QuotaSize{} : offer->size;
   pool.rate.store(size.rate, std::memory_order_relaxed);
-  pool.burst.store(size.burst, std::memory_order_relaxed);
+  // A thread that sees a burst stops waiting for the lease, so it must see the resized bucket too.
+  pool.burst.store(size.burst, std::memory_order_release);
 }
 
 void QuotaLeases::OnFailure(client::AttemptId attempt, const client::Failure& failure,

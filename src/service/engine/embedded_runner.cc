@@ -14,6 +14,13 @@ namespace {
 
 constexpr Duration kTellFailureAgain = Seconds(60);
 
+// A driver calls this after it has released drive_mutex_. A failed try_lock orders nothing, so
+// without the inbox's mutex the driver could miss an input whose sender still saw it driving.
+bool IsInboxEmpty(std::mutex& inbox_mutex, const std::atomic<std::size_t>& inbox_size) {
+  const std::lock_guard lock(inbox_mutex);
+  return inbox_size == 0;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<EmbeddedRunner>> EmbeddedRunner::Start(storage::FileSystem& files,
@@ -149,7 +156,7 @@ void EmbeddedRunner::Drive() {
     DriveOnce();
     left_over = accepting_writes_ && (engine_->WantsBatch() || engine_->HasBacklog());
   }
-  if (inbox_size_ == 0 && !left_over) {
+  if (!left_over && IsInboxEmpty(inbox_mutex_, inbox_size_)) {
     return;
   }
   const std::lock_guard lock(tick_mutex_);
@@ -256,7 +263,8 @@ void EmbeddedRunner::Measure(const std::vector<journal::Entry>& entries) {
 void EmbeddedRunner::TickLoop() {
   Duration pause = options_.tick;
   while (!stopping_) {
-    if (inbox_size_ == 0) {  // else somebody came while this thread drove, and left it to it
+    // An input that arrived while this thread was driving must not wait for the next tick.
+    if (IsInboxEmpty(inbox_mutex_, inbox_size_)) {
       std::unique_lock lock(tick_mutex_);
       tick_changed_.wait_for(lock, pause, [this] { return tick_wanted_ || stopping_; });
       tick_wanted_ = false;
