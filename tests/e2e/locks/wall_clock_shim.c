@@ -84,6 +84,10 @@ int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex,
     next = (int (*)(pthread_cond_t *, pthread_mutex_t *, const struct timespec *))dlvsym(
         RTLD_NEXT, "pthread_cond_timedwait", "GLIBC_2.3.2");
   }
+  if (next == NULL) { /* On arm64, glibc has no such version, and no older one to avoid. */
+    next = (int (*)(pthread_cond_t *, pthread_mutex_t *, const struct timespec *))dlsym(
+        RTLD_NEXT, "pthread_cond_timedwait");
+  }
   const struct timespec real = Back(deadline);
   return next(condition, mutex, &real);
 }
