@@ -23,17 +23,23 @@ namespace {
 
 constexpr const char* kPurpose =
     "Holdfast is a coordination service for distributed locks, leader election and global rate "
-    "limits. Every lock is a lease that expires unless it is renewed, and it carries a fencing "
-    "token, so that a resource can reject writes from a former holder. This program is both the "
-    "server and its command-line client. Two separate programs provide exactly-once orders "
-    "(holdfast-orders) and a DynamoDB-compatible store (holdfast-dynamodb).";
+    "limits. This program is both the server and its command-line client.";
+
+constexpr const char* kMainTasks =
+    "Main tasks:\n"
+    "  Start a server        holdfast server --data-dir data &\n"
+    "  Run under a lock      holdfast lock backup -- echo 'I hold the lock'\n"
+    "  Take a lock for 30s   holdfast acquire orders/7 --ttl 30s\n"
+    "  See who holds what    holdfast list\n"
+    "  Elect a leader        holdfast elect scheduler --value host-a -- echo 'I lead'\n"
+    "  Create a rate limit   holdfast quota create api --per-key --rate 5/h\n"
+    "  Count a request       holdfast quota take api alice\n"
+    "  Try a cluster         holdfast cluster up --port 7500\n"
+    "  Watch a demo          holdfast demo";
 
 constexpr const char* kRootFooter =
-    "First steps:\n"
-    "  holdfast demo                                     see the guarantees in action\n"
-    "  holdfast server --data-dir data &                 start a server on 127.0.0.1:7420\n"
-    "  holdfast acquire orders/7 --ttl 30s -o json       acquire a lock\n"
-    "  holdfast lock backup -- ./backup.sh               run a command under a lock\n\n"
+    "Two separate programs provide exactly-once orders (holdfast-orders) and a\n"
+    "DynamoDB-compatible store (holdfast-dynamodb).\n\n"
     "`holdfast COMMAND --help` describes a command, with defaults in parentheses.\n"
     "The manual starts at docs/README.md, and docs/reference/cli.md describes `-o json`.\n"
     "Both are installed in share/doc/holdfast/, below /usr or the unpacked tarball.";
@@ -108,6 +114,11 @@ class HelpFormat : public CLI::Formatter {
 
   const std::string usage_tail_;
 };
+
+// Shows the main tasks of a program or a group directly below its usage line.
+std::shared_ptr<HelpFormat> FormatWithTasks(std::string_view tasks) {
+  return std::make_shared<HelpFormat>(tasks.empty() ? "" : "\n\n" + std::string(tasks));
+}
 
 // An option's value cannot be used. Thrown through CLI11, which knows only its own errors.
 struct BadValue {
@@ -477,9 +488,10 @@ void Verb::Run(Action action) {
   });
 }
 
-CommandLine::CommandLine() : CommandLine("holdfast", kPurpose, kRootFooter) {}
+CommandLine::CommandLine() : CommandLine("holdfast", kPurpose, kRootFooter, kMainTasks) {}
 
-CommandLine::CommandLine(const char* program, const char* purpose, const char* footer)
+CommandLine::CommandLine(const char* program, const char* purpose, const char* footer,
+                         std::string_view tasks)
     : root_(std::make_unique<CLI::App>(purpose, program)) {
   NameProgram(program);
   root_->require_subcommand(1);
@@ -487,7 +499,7 @@ CommandLine::CommandLine(const char* program, const char* purpose, const char* f
   root_->set_help_flag("-h,--help", "Print this help and exit");
   root_->set_version_flag("--version", HOLDFAST_VERSION,
                           "Print the version and the commit, and exit");
-  root_->formatter(std::make_shared<HelpFormat>());
+  root_->formatter(FormatWithTasks(tasks));
 }
 
 CommandLine::~CommandLine() = default;
@@ -501,13 +513,18 @@ CLI::App& CommandLine::Make(const std::string& path, const char* chapter, const 
   CLI::App* made =
       app->add_subcommand(path.substr(space == std::string::npos ? 0 : space + 1), purpose);
   made->group(space == std::string::npos ? chapter : "Commands");
+  // A subcommand would inherit its parent's footer and tasks.
   made->footer("");
+  made->formatter(std::make_shared<HelpFormat>());
   made->set_help_flag("-h,--help", "Print this help and exit");
   return *made;
 }
 
-void CommandLine::DescribeGroup(const char* name, const char* chapter, const char* purpose) {
-  Make(name, chapter, purpose).require_subcommand(1);
+void CommandLine::DescribeGroup(const char* name, const char* chapter, const char* purpose,
+                                std::string_view tasks) {
+  CLI::App& group = Make(name, chapter, purpose);
+  group.require_subcommand(1);
+  group.formatter(FormatWithTasks(tasks));
 }
 
 Verb CommandLine::Local(const char* path, const char* chapter, const char* purpose) {

@@ -145,7 +145,9 @@ class Verb {
 class CommandLine {
  public:
   CommandLine();  // of `holdfast`
-  CommandLine(const char* program, const char* purpose, const char* footer);
+  // `tasks` is a heading with indented example commands. The help shows it before the options.
+  CommandLine(const char* program, const char* purpose, const char* footer,
+              std::string_view tasks = {});
   ~CommandLine();
   CommandLine(const CommandLine&) = delete;
   CommandLine& operator=(const CommandLine&) = delete;
@@ -157,8 +159,9 @@ class CommandLine {
   Verb OnService(const char* path, const char* chapter, const char* purpose);
   // For a program without subcommands: its options are those of the program itself.
   Verb Root();
-  // What is shown about a group of verbs: "session".
-  void DescribeGroup(const char* name, const char* chapter, const char* purpose);
+  // What is shown about a group of verbs: "session". `tasks` is as in the constructor.
+  void DescribeGroup(const char* name, const char* chapter, const char* purpose,
+                     std::string_view tasks = {});
 
   // Reads the words, prints help or an error about them, or runs the chosen verb.
   int Run(int argc, const char* const* argv);

@@ -40,7 +40,8 @@ class CommandLineTest : public testing::Test {
   static Ran Run(std::vector<const char*> words) {
     Ran ran;
     CommandLine line;
-    line.DescribeGroup("paint", "Group", "Colours.");
+    line.DescribeGroup("paint", "Group", "Colours.",
+                       "First steps:\n  Begin  holdfast paint wall east");
     line.OnService("other", "", "Takes a command.")
         .Text("NAME", ran.options.name, "What")
         .Required()
@@ -173,6 +174,16 @@ TEST_F(CommandLineTest, HelpOfAVerbHasExampleAndExitCodes) {
                            "Exit codes:\n  0   done\n", "  75  not acquired"}) {
     EXPECT_NE(ran.out.find(part), std::string::npos) << part << "\n" << ran.out;
   }
+}
+
+TEST_F(CommandLineTest, HelpShowsTasksBeforeOptionsAndOnlyAtTheirOwnLevel) {
+  const std::string root = Run({"--help"}).out;
+  EXPECT_LT(root.find("\n\nMain tasks:\n"), root.find("--version")) << root;
+  const std::string group = Run({"paint", "--help"}).out;
+  EXPECT_LT(group.find("\n\nFirst steps:\n"), group.find("--help")) << group;
+  EXPECT_FALSE(group.contains("Main tasks:")) << group;
+  const std::string verb = Run({"paint", "wall", "--help"}).out;
+  EXPECT_FALSE(verb.contains("Main tasks:") || verb.contains("First steps:")) << verb;
 }
 
 TEST_F(CommandLineTest, TakesTheWordsOfACommandAsTheyAre) {

@@ -17,12 +17,13 @@ constexpr const char* kPurpose =
     "Run a DynamoDB-compatible store for tests, development and offline use. On SIGTERM or SIGINT "
     "it finishes the open requests and exits.";
 
+constexpr const char* kMainTasks =
+    "Main tasks:\n"
+    "  Keep tables on disk   holdfast-dynamodb --data-dir data\n"
+    "  Run for one test      holdfast-dynamodb --memory\n"
+    "  Inject a fault        holdfast-dynamodb --memory --fault 'conflict op=PutItem nth=3'";
+
 constexpr const char* kFooter =
-    "Examples:\n"
-    "  holdfast-dynamodb --memory\n"
-    "  holdfast-dynamodb --data-dir data\n"
-    "  holdfast-dynamodb --memory --fault 'conflict op=PutItem nth=3'\n"
-    "\n"
     "Exit codes:\n"
     "  0   stopped by a signal, or --check found no problem\n"
     "  64  invalid options\n"
@@ -179,7 +180,7 @@ Result<ProgramOptions> ToOptions(const Flags& flags) {
 int RunWithOptions(int argc, const char* const* argv,
                    const std::function<int(ProgramOptions)>& run) {
   Flags flags;
-  cli::CommandLine line("holdfast-dynamodb", kPurpose, kFooter);
+  cli::CommandLine line("holdfast-dynamodb", kPurpose, kFooter, kMainTasks);
   cli::Verb program = line.Root();
   AddFlags(program, flags);
   program.Run([&](const cli::Invocation& invocation) {

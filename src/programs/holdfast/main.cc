@@ -17,12 +17,18 @@ int main(int argc, char** argv) {
   }
   holdfast::UseSystemResolver();
   CommandLine line;
+  // The help lists commands and their headings in this order.
   AddLockVerbs(line);
   AddRedlockCommand(line);
   AddGuardCommands(line);
   AddElectionVerbs(line);
   AddKubeconfigCommand(line);
   AddSessionVerbs(line);
+  AddQuotaCommands(line);
+  AddQuotaInspectCommands(line);
+  AddQuotaDemoCommand(line);
+  AddServerVerb(line);
+  AddClusterSetupCommands(line);
   AddLookVerbs(line);
   AddDoctorCommand(line);
   AddTopVerb(line);
@@ -30,14 +36,9 @@ int main(int argc, char** argv) {
   AddNamespaceTransfer(line);
   AddBlockCommands(line);
   AddRunCommands(line);
-  AddQuotaCommands(line);
-  AddQuotaInspectCommands(line);
-  AddQuotaDemoCommand(line);
   AddRegionCommands(line);
   AddRegionDemoCommand(line);
   AddFeatureLevelCommand(line);
-  AddServerVerb(line);
-  AddClusterSetupCommands(line);
   AddClusterMaintenanceCommands(line);
   AddBootstrapCommand(line);
   AddReplaceCaCommand(line);

@@ -315,8 +315,14 @@ void AddGetPool(CommandLine& line) {
 
 void AddQuotaCommands(CommandLine& line) {
   line.DescribeGroup("quota", "Rate limits",
-                     "Manage rate limits. A pool is one limit. Agents lease parts of a leased "
-                     "pool, and the service decides each request of a central pool.");
+                     "Create, use and inspect rate limits. A pool is one named limit. The server "
+                     "decides each request of a central pool, such as one with a limit for each "
+                     "user. A leased pool is one rate that agents share and enforce from memory.",
+                     "First steps:\n"
+                     "  Start a server            holdfast server --data-dir data &\n"
+                     "  Allow each user 5/hour    holdfast quota create api --per-key --rate 5/h\n"
+                     "  Count a user's request    holdfast quota take api alice\n"
+                     "  See what remains          holdfast quota get api alice");
   AddCreatePool(line);
   AddSetPool(line);
   AddQuotaImportCommand(line);

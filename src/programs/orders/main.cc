@@ -16,12 +16,16 @@ int main(int argc, char** argv) {
       "holdfast-orders",
       "holdfast-orders is an exactly-once order service. It updates the order, the stock, the "
       "ledger and the outgoing event in one transaction, once, however often a request is retried. "
-      "It stores its data in DynamoDB or in an embedded store.",
-      "First steps:\n"
-      "  holdfast-orders demo                      see orders stay consistent under faults\n"
-      "  holdfast-orders serve --data-dir orders   start a service on 127.0.0.1:7450\n\n"
+      "It stores its data in DynamoDB or in an embedded store. Applications place orders over "
+      "HTTP, by default at 127.0.0.1:7450.",
       "`holdfast-orders COMMAND --help` describes a command, with defaults in parentheses.\n"
-      "The manual starts at docs/README.md, and docs/reference/orders-api.md describes the API.");
+      "The manual starts at docs/README.md, and docs/reference/orders-api.md describes the API.",
+      "Main tasks:\n"
+      "  Start a service        holdfast-orders serve --data-dir orders &\n"
+      "  See what needs review  holdfast-orders list\n"
+      "  Check the stock        holdfast-orders check --items\n"
+      "  Export the ledger      holdfast-orders export > ledger.csv\n"
+      "  Watch a demo           holdfast-orders demo");
   holdfast::orders::AddServiceCommands(line);
   holdfast::orders::AddAdminCommands(line);
   holdfast::orders::AddImportCommand(line);

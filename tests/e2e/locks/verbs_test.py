@@ -1,6 +1,8 @@
 """The contract of each verb: words, JSON, exit codes."""
 
 import os
+import re
+import shlex
 import signal
 import stat
 from datetime import datetime
@@ -478,6 +480,18 @@ class Program(harness.TestCase):
         too_short = harness.run("bench", "capacity", "--duration", "1s")
         self.assertEqual(too_short.code, 64, too_short)
         self.assertIn("duration", too_short.err)
+
+    def test_the_tasks_at_the_top_of_the_help_work_as_typed(self):
+        """The commands that start their own servers on fixed ports are only parsed."""
+        for number, group in enumerate(((), ("quota",))):
+            holdfast = self.server(name=f"data{number}")
+            top = harness.run(*group, "--help").out.partition("\nOptions:")[0]
+            commands = re.findall(r"^  [A-Z].*  holdfast (.*?)(?: &)?$", top, re.M)
+            self.assertIn("quota take api alice", commands)
+            for words in map(shlex.split, commands):
+                starts_servers = words[0] in ("server", "cluster", "demo")
+                answer = harness.run(*words, "--help") if starts_servers else holdfast.run(*words)
+                self.assertEqual(answer.code, 0, f"{words}\n{answer}")
 
     def test_help_teaches(self):
         verbs = ("acquire renew release cancel break lock describe list watch check-token status elect "
