@@ -105,6 +105,8 @@ TEST(BatchCodec, ReleasedMessagesKeepTheirTags) {
   EXPECT_EQ(tag_of(core::RecoverState{}), 14U);
   EXPECT_EQ(tag_of(core::FlushKeys{}), 516U);
   EXPECT_EQ(tag_of(core::DeleteLease{}), 1794U);
+  EXPECT_EQ(Messages::kCommandNumbers[Messages::Commands::IndexOf<core::ForgetRun>()], 2051U);
+  EXPECT_EQ(Messages::kCommandNumbers[Messages::Commands::IndexOf<core::ChangeIdentity>()], 2305U);
   EXPECT_EQ(Messages::kOutcomeNumbers[Messages::Outcomes::IndexOf<core::NoSuchNamespace>()], 17U);
   EXPECT_EQ(Messages::kQueryNumbers[Messages::Queries::IndexOf<core::StepDown>()], 9U);
   EXPECT_EQ(Messages::kViewNumbers[Messages::Views::IndexOf<core::NoSuchNamespace>()], 9U);
