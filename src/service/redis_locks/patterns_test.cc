@@ -4,9 +4,7 @@
 #include <random>
 
 #include <gmock/gmock.h>
-#include <lauxlib.h>
-#include <lua.h>
-#include <lualib.h>
+#include <lua.hpp>
 
 #include "common/base/lock_name.h"
 #include "service/redis_locks/glob.h"

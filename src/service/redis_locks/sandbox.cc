@@ -1,18 +1,15 @@
-// The Lua sandbox: its allowed functions, its limits, and the conversion of values. Lua is linked
-// in its C++ build, so its errors are exceptions that unwind the functions in this file.
+// The Lua sandbox: its allowed functions, its limits, and the conversion of values. Lua raises its
+// errors with longjmp, which runs no destructors. A function that is called by Lua or through
+// RunProtected must therefore own nothing while it calls Lua, and uses Sandbox::Scratch instead.
 #include "service/redis_locks/sandbox.h"
 
 #include <cstdlib>
 
-// lua.hpp would force C linkage, which the C++ build of Lua does not have on every system.
-#include <lauxlib.h>
-#include <lua.h>
-#include <lualib.h>
+#include <lua.hpp>
 
 #include "common/base/check.h"
 #include "common/base/lock_name.h"
 #include "service/core/keys/messages.h"
-#include "service/redis_locks/lua_pattern.h"
 
 namespace holdfast::redis_locks {
 namespace {
@@ -118,6 +115,10 @@ Sandbox::Budget& GetBudget(lua_State* lua) {
   return *static_cast<Sandbox::Budget*>(budget);
 }
 
+Sandbox::Scratch& GetScratch(lua_State* lua) {
+  return **static_cast<Sandbox::Scratch**>(lua_getextraspace(lua));
+}
+
 void ChargeSteps(lua_State* lua, std::int64_t steps) {
   std::int64_t& left = GetBudget(lua).steps;
   left -= std::clamp<std::int64_t>(steps, 0, kStepsMax + 1);
@@ -160,8 +161,10 @@ int FindInString(lua_State* lua) {
       first < 0 ? std::ssize(text) + first : std::max<lua_Integer>(first - 1, 0);
   const std::int64_t granted = GetBudget(lua).steps * kComparisonsPerStep;
   std::int64_t left = granted;
-  const Result<std::vector<TextSpan>> spans = FindLuaPattern(
-      {text, TextAt(lua, 2), static_cast<std::size_t>(from), lua_toboolean(lua, 4) != 0}, left);
+  const PatternSearch search{text, TextAt(lua, 2), static_cast<std::size_t>(from),
+                             lua_toboolean(lua, 4) != 0};
+  Result<std::vector<TextSpan>>& spans = GetScratch(lua).spans;
+  spans = FindLuaPattern(search, left);
   ChargeSteps(lua, 1 + (granted - left) / kComparisonsPerStep);
   if (!spans.ok()) {
     return luaL_error(lua, "%s", spans.error().message.c_str());
@@ -208,8 +211,8 @@ template <bool kRaises>
 int CallCommand(lua_State* lua) {
   const int count = std::max(lua_gettop(lua), 1);
   ChargeSteps(lua, count);
-  std::vector<std::string_view> arguments;
-  arguments.reserve(static_cast<std::size_t>(count));
+  std::vector<std::string_view>& arguments = GetScratch(lua).arguments;
+  arguments.clear();
   for (int index = 1; index <= count; ++index) {
     // Redis's Lua 5.1 formats 3000 / 2 as "1500", but Lua 5.4 would give "1500.0".
     int is_integer = 0;
@@ -224,14 +227,15 @@ int CallCommand(lua_State* lua) {
     // Each '#' may cost a key lookup.
     ChargeSteps(lua, std::count(arguments.back().begin(), arguments.back().end(), '#'));
   }
-  const Value reply = (*GetBudget(lua).call)(arguments);
+  Value& reply = GetScratch(lua).reply;
+  reply = (*GetBudget(lua).call)(arguments);
   Push(lua, reply);
   return kRaises && reply.is_error() ? lua_error(lua) : 1;
 }
 
-// Returns a string field of the table on top of the stack.
-std::optional<std::string> GetStringField(lua_State* lua, const char* name) {
-  std::optional<std::string> text;
+// Returns a string field of the table on top of the stack. The text lives as long as the table.
+std::optional<std::string_view> GetStringField(lua_State* lua, const char* name) {
+  std::optional<std::string_view> text;
   lua_pushstring(lua, name);
   if (lua_rawget(lua, -2) == LUA_TSTRING) {
     text = TextAt(lua, -1);
@@ -240,8 +244,8 @@ std::optional<std::string> GetStringField(lua_State* lua, const char* name) {
   return text;
 }
 
-// Converts the value on top of the stack to a reply, by the rules of Redis.
-Value ToReply(lua_State* lua, int depth) {  // NOLINT(misc-no-recursion)
+// Converts the value on top of the stack, which is not a table, by the rules of Redis.
+Value ToScalarReply(lua_State* lua) {
   if (lua_type(lua, -1) == LUA_TNUMBER) {
     const double number = lua_tonumber(lua, -1);
     return Value::Integer(lua_isinteger(lua, -1) != 0           ? lua_tointeger(lua, -1)
@@ -251,28 +255,35 @@ Value ToReply(lua_State* lua, int depth) {  // NOLINT(misc-no-recursion)
   if (lua_type(lua, -1) == LUA_TSTRING) {
     return Value::Bytes(TextAt(lua, -1));
   }
+  return lua_type(lua, -1) == LUA_TBOOLEAN && lua_toboolean(lua, -1) != 0 ? Value::Integer(1)
+                                                                          : Value();
+}
+
+// Converts the value on top of the stack, by the rules of Redis.
+void ReadReply(lua_State* lua, int depth, Value& reply) {  // NOLINT(misc-no-recursion)
   if (lua_type(lua, -1) != LUA_TTABLE) {
-    return lua_type(lua, -1) == LUA_TBOOLEAN && lua_toboolean(lua, -1) != 0 ? Value::Integer(1)
-                                                                            : Value();
+    reply = ToScalarReply(lua);
+    return;
   }
   if (const auto error = GetStringField(lua, "err")) {
     // Some libraries return an error for a lock that is held, which is no refusal by Holdfast.
-    return Value::Error(error->find(' ') == std::string::npos ? "ERR " + *error : *error,
-                        Refusal::kNone);
+    reply = Value::Error(std::string(error->contains(' ') ? "" : "ERR ").append(*error),
+                         Refusal::kNone);
+    return;
   }
   if (const auto status = GetStringField(lua, "ok")) {
-    return {Value::Type::kStatus, 0, *status};
+    reply = {Value::Type::kStatus, 0, std::string(*status)};
+    return;
   }
   if (depth == kDepthMax) {
     luaL_error(lua, "the reply of a lock script may nest tables at most %d deep", kDepthMax);
   }
-  Value all = Value::Array();
-  for (; lua_rawgeti(lua, -1, std::ssize(all.items) + 1) != LUA_TNIL; lua_pop(lua, 1)) {
-    all.items.push_back(ToReply(lua, depth + 1));
-    ChargeSteps(lua, 4 + std::ssize(all.items.back().text) / 16);
+  reply = Value::Array();
+  for (; lua_rawgeti(lua, -1, std::ssize(reply.items) + 1) != LUA_TNIL; lua_pop(lua, 1)) {
+    ReadReply(lua, depth + 1, reply.items.emplace_back());
+    ChargeSteps(lua, 4 + std::ssize(reply.items.back().text) / 16);
   }
   lua_pop(lua, 1);
-  return all;
 }
 
 void SetList(lua_State* lua, const char* name, Arguments arguments) {
@@ -294,6 +305,7 @@ void LoadChunk(lua_State* lua, std::string_view chunk, const char* mode) {
 
 Sandbox::Sandbox() : budget_{.bytes = kBytesMax}, lua_(lua_newstate(Allocate, &budget_)) {
   HF_CHECK(lua_ != nullptr, "Lua has memory to begin with");
+  *static_cast<Scratch**>(lua_getextraspace(lua_)) = &scratch_;
   // Garbage is collected only between scripts, so that each has the same memory available.
   lua_gc(lua_, LUA_GCSTOP);
   const auto failure = RunProtected([this] {
@@ -414,7 +426,7 @@ Value Sandbox::Run(const std::string& code, Arguments keys, Arguments arguments,
     if (status != LUA_OK && (lua_type(lua_, -1) != LUA_TTABLE || !GetStringField(lua_, "err"))) {
       lua_error(lua_);
     }
-    reply = ToReply(lua_, 0);
+    ReadReply(lua_, 0, reply);
     reply.refusal = status == LUA_OK ? Refusal::kNone : Refusal::kScriptError;
   });
   steps -= granted - budget_.steps;

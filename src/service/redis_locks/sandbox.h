@@ -8,6 +8,7 @@
 #include <string>
 
 #include "holdfast/result.h"
+#include "service/redis_locks/lua_pattern.h"
 #include "service/redis_locks/value.h"
 
 struct lua_State;
@@ -39,6 +40,13 @@ class Sandbox {
     const Call* call = nullptr;
   };
 
+  // What the callbacks need while Lua may raise an error, which would skip their destructors.
+  struct Scratch {
+    std::vector<std::string_view> arguments;
+    Value reply;
+    Result<std::vector<TextSpan>> spans = std::vector<TextSpan>();
+  };
+
  private:
   // Runs `work`, which may raise Lua errors. Returns the error message, if any.
   std::optional<std::string> RunProtected(const std::function<void()>& work);
@@ -49,6 +57,7 @@ class Sandbox {
   std::array<std::string, 8> loaded_;
   std::size_t next_loaded_ = 0;
   Budget budget_;
+  Scratch scratch_;
   lua_State* lua_;
 };
 
