@@ -5,6 +5,9 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__aarch64__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
 #endif
 
 namespace holdfast {
@@ -31,6 +34,10 @@ std::uint32_t CrcPortable(std::string_view bytes, std::uint32_t crc) {
 }
 
 #if defined(__x86_64__)
+bool HasCrcInstructions() {
+  return __builtin_cpu_supports("sse4.2") != 0;
+}
+
 __attribute__((target("sse4.2"))) std::uint32_t CrcHardware(std::string_view bytes,
                                                             std::uint32_t crc) {
   std::uint64_t wide = crc;
@@ -46,13 +53,32 @@ __attribute__((target("sse4.2"))) std::uint32_t CrcHardware(std::string_view byt
   }
   return crc;
 }
+#elif defined(__aarch64__)
+// They are optional in Armv8.0, and part of every later version.
+bool HasCrcInstructions() {
+  return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+}
+
+__attribute__((target("+crc"))) std::uint32_t CrcHardware(std::string_view bytes,
+                                                          std::uint32_t crc) {
+  while (bytes.size() >= 8) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, bytes.data(), 8);
+    crc = __crc32cd(crc, word);
+    bytes.remove_prefix(8);
+  }
+  for (const char byte : bytes) {
+    crc = __crc32cb(crc, static_cast<unsigned char>(byte));
+  }
+  return crc;
+}
 #endif
 
 }  // namespace
 
 std::uint32_t Crc32c(std::string_view bytes, std::uint32_t seed) {
-#if defined(__x86_64__)
-  static const bool kHasCrc = __builtin_cpu_supports("sse4.2") != 0;
+#if defined(__x86_64__) || defined(__aarch64__)
+  static const bool kHasCrc = HasCrcInstructions();
   if (kHasCrc) {
     return ~CrcHardware(bytes, ~seed);
   }
