@@ -5,6 +5,7 @@
 
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/rfc7230.hpp>
+#include <boost/version.hpp>
 
 namespace holdfast::guard {
 namespace {
@@ -82,6 +83,10 @@ class BeastParser final : public MessageParser, http::basic_parser<kRequest> {
   std::size_t on_chunk_body_impl(std::uint64_t /*left*/, Text piece, BeastError& error) override {
     return on_body_impl(piece, error);
   }
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(http::field /*known*/, Text /*name*/, Text /*value*/,
+                             BeastError& /*error*/) override {}
+#endif
   void on_header_impl(BeastError& /*error*/) override {}
   void on_body_init_impl(const boost::optional<std::uint64_t>& /*length*/,
                          BeastError& /*error*/) override {}

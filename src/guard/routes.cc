@@ -2,6 +2,7 @@
 #include "guard/routes.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/check.h"
 #include "common/base/errors.h"

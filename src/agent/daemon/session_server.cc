@@ -6,6 +6,7 @@
 #include "agent/daemon/peer_process.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/grpc/library_log.h"
 #include "common/http/monitoring.h"
 #include "common/metrics/metric_families.h"
 #include "common/net/listen.h"

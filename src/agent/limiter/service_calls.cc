@@ -118,7 +118,7 @@ std::set<std::string_view> FindPoolsOnDemand(
 client::RawRequest EncodeTakeCommand(const std::string& name_space,
                                      const std::vector<core::TakeLine>& lines) {
   google::protobuf::Arena arena;
-  auto& request = *google::protobuf::Arena::CreateMessage<v1::TakeRequest>(&arena);
+  auto& request = *v1::TakeRequest::default_instance().New(&arena);
   request.set_namespace_(name_space);
   for (const core::TakeLine& line : lines) {
     v1::TakeRequest::Price& price = *request.add_prices();
@@ -147,7 +147,7 @@ Result<TakeResponse> DecodeTakeResponse(std::string_view body,
     return UnknownOutcomeError("the response to a take cannot be read");
   };
   google::protobuf::Arena arena;
-  auto& message = *google::protobuf::Arena::CreateMessage<v1::TakeResponse>(&arena);
+  auto& message = *v1::TakeResponse::default_instance().New(&arena);
   if (!message.ParseFromArray(body.data(), static_cast<int>(body.size())) ||
       static_cast<std::size_t>(message.results_size()) != lines.size()) {
     return unreadable();

@@ -52,7 +52,7 @@ GrpcFront::Method MethodOf(Handler handler) {
                                         std::function<void(Result<std::string>)> done) {
     Request request;
     if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      return done(InvalidArgument("request", Request::descriptor()->full_name(),
+      return done(InvalidArgument("request", std::string(Request::descriptor()->full_name()),
                                   "the request cannot be read"));
     }
     handler(std::move(request), deadline,

@@ -10,12 +10,8 @@
 #include <system_error>
 #include <vector>
 
+#include <sys/syscall.h>
 #include <unistd.h>
-
-// The header of glibc 2.36 does not say that these are C functions.
-extern "C" {
-#include <sys/pidfd.h>
-}
 
 #include "common/base/text_file.h"
 
@@ -96,13 +92,14 @@ std::vector<Process> Descendants(pid_t ancestor) {
 }
 
 void Signal(const Process& process, int signal) {
-  const int file = pidfd_open(process.id, 0);
+  // glibc has functions for these two calls only from version 2.36.
+  const int file = static_cast<int>(syscall(SYS_pidfd_open, process.id, 0));
   if (file < 0) {
     return;
   }
   const auto now = ReadProcess(process.id);
   if (now.has_value() && now->IsSame(process)) {
-    pidfd_send_signal(file, signal, nullptr, 0);
+    syscall(SYS_pidfd_send_signal, file, signal, nullptr, 0);
   }
   close(file);
 }

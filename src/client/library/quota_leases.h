@@ -45,8 +45,8 @@ struct LeasedPool {
   std::atomic<bool> forgotten{false};
   std::atomic<bool> pinned{false};  // Whether Pin::kForever was passed for this pool.
   DecisionCounter decisions;
-  // The leased size, for display only. Both are 0 before the first lease, and they are not updated
-  // together.
+  // The leased size. Both are 0 before the first lease, and they are not updated together. A
+  // thread that loads a burst with acquire ordering also sees the bucket of that size.
   std::atomic<MilliTokens> rate{0};
   std::atomic<MilliTokens> burst{0};
   std::atomic<PoolAvailability> availability{PoolAvailability::kAvailable};

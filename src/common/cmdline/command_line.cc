@@ -8,6 +8,7 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/build_commit.h"
 #include "common/base/endpoints.h"
@@ -74,6 +75,20 @@ class HelpFormat : public CLI::Formatter {
     column_width(kHelpColumn);
   }
 
+  // Newer versions of CLI11 would wrap the description and the footer again.
+  std::string make_help(const CLI::App* app, std::string name,
+                        CLI::AppFormatMode mode) const override {
+    const std::string footer = app->get_footer();
+    return make_description(app) + make_usage(app, std::move(name)) + make_positionals(app) +
+           make_groups(app, mode) + make_subcommands(app, mode) + "\n" + footer +
+           (footer.empty() ? "" : "\n");
+  }
+  // They also write these two headings in capitals, and leave out the word "Usage".
+  std::string make_group(std::string heading, bool positional,
+                         std::vector<const CLI::Option*> options) const override {
+    heading = positional ? "Positionals" : heading == "OPTIONS" ? "Options" : heading;
+    return CLI::Formatter::make_group(std::move(heading), positional, std::move(options));
+  }
   std::string make_description(const CLI::App* app) const override {
     return Wrapped(app->get_description(), 0, 0) + "\n\n";
   }
@@ -83,8 +98,8 @@ class HelpFormat : public CLI::Formatter {
       name = parent->get_name() + " " + name;
     }
     std::string usage = CLI::Formatter::make_usage(app, name);
-    usage.insert(usage.find_last_not_of('\n') + 1, usage_tail_);
-    return usage;
+    usage.erase(usage.find_last_not_of('\n') + 1).erase(0, usage.find(name));
+    return "Usage: " + usage + usage_tail_ + "\n";
   }
   // In a list of verbs the first sentence is enough.
   std::string make_subcommand(const CLI::App* app) const override {

@@ -1,10 +1,7 @@
 #include "common/grpc/queue.h"
 
-#include <grpc/support/log.h>
 #include <grpcpp/grpcpp.h>
 #include <pthread.h>
-
-#include "common/base/log.h"
 
 namespace holdfast::rpc {
 
@@ -22,17 +19,6 @@ Queue::Queue() : queue_(std::make_unique<grpc::CompletionQueue>()) {
 Queue::~Queue() {
   queue_->Shutdown();
   thread_.join();
-}
-
-// What gRPC says about single connections is for developers, and its complaints are for operators.
-void RedirectLibraryLog() {
-  gpr_set_log_function([](gpr_log_func_args* entry) {
-    if (entry->severity == GPR_LOG_SEVERITY_ERROR) {
-      log::Warning("grpc: {}", entry->message);
-    } else {
-      log::Debug("grpc: {}", entry->message);
-    }
-  });
 }
 
 }  // namespace holdfast::rpc

@@ -32,7 +32,4 @@ class Queue {
   std::thread thread_;
 };
 
-// Sends the messages of gRPC's library to our log.
-void RedirectLibraryLog();
-
 }  // namespace holdfast::rpc

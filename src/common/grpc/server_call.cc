@@ -127,7 +127,7 @@ void ServerCall::Write(std::string_view message) {
 
 void ServerCall::Write(const google::protobuf::MessageLite& message) {
   std::string buffer = MakeMessageBuffer(message.ByteSizeLong());
-  message.SerializeWithCachedSizesToArray(
+  std::ignore = message.SerializeWithCachedSizesToArray(
       reinterpret_cast<std::uint8_t*>(buffer.data() + kMessagePrefixBytes));
   Send(std::move(buffer));
 }

@@ -160,6 +160,10 @@ struct Http2Session::Callbacks {
     // FrameBudget limits resets. nghttp2's default would drop a client that cancels 1,000 waiters.
     constexpr std::uint32_t kUnlimited = std::numeric_limits<std::uint32_t>::max();
     nghttp2_option_set_stream_reset_rate_limit(option, kUnlimited, kUnlimited);
+#if NGHTTP2_VERSION_NUM >= 0x014300
+    // This limit would also drop a client that goes on sending on streams that we have refused.
+    nghttp2_option_set_glitch_rate_limit(option, kUnlimited, kUnlimited);
+#endif
     nghttp2_session* session = nullptr;
     HF_CHECK(nghttp2_session_server_new2(&session, callbacks, &self, option) == 0,
              "memory for an HTTP/2 session");

@@ -10,6 +10,7 @@
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <boost/version.hpp>
 
 #include "common/base/check.h"
 #include "common/base/percent_decode.h"
@@ -125,6 +126,9 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
       error = beast::http::error::header_limit;
       return;
     }
+    if (is_header_done()) {  // A trailer must not pass for a header that a proxy has checked.
+      return;
+    }
     if (++field_count_ > request.fields.size()) {
       request.fields.emplace_back();
     }
@@ -136,6 +140,12 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
       expects_continue = true;
     }
   }
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(beast::http::field field, beast::string_view name,
+                             beast::string_view value, error_code& error) override {
+    on_field_impl(field, name, value, error);
+  }
+#endif
   void on_header_impl(error_code& /*error*/) override {}
   void on_body_init_impl(const boost::optional<std::uint64_t>& bytes,
                          error_code& /*error*/) override {
@@ -154,7 +164,9 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
     request.body.append(part.data(), part.size());
     return part.size();
   }
-  void on_finish_impl(error_code& /*error*/) override { request.fields.resize(field_count_); }
+  void on_finish_impl(error_code& /*error*/) override {
+    request.fields.resize(field_count_);
+  }
 
   const std::size_t max_field_bytes_;
   std::size_t field_bytes_ = 0;

@@ -31,6 +31,13 @@ State Read(RequestReader& reader, const std::string& text, std::size_t piece) {
   return reader.state();
 }
 
+TEST(RequestReader, ATrailerIsNoHeader) {
+  RequestReader reader;
+  const std::string text = kChunks.substr(0, kChunks.size() - 2) + "Authorization: late\r\n\r\n";
+  ASSERT_EQ(Read(reader, text, 1), State::kDone);
+  EXPECT_EQ(reader.Take().Field("authorization"), "");
+}
+
 TEST(RequestReader, PiecesOfAnySizeMakeTheSameRequest) {
   for (std::size_t piece = 1; piece <= kPut.size(); ++piece) {
     RequestReader reader;

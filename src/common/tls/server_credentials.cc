@@ -6,6 +6,10 @@
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
 #include <grpcpp/security/server_credentials.h>
+#include <grpcpp/version_info.h>
+#if GRPC_CPP_VERSION_MINOR >= 64
+#include <grpc/credentials.h>
+#endif
 
 #include "common/base/check.h"
 
@@ -34,32 +38,43 @@ void AuthorizeClient(void* authorizer, grpc_auth_context* context,
        denial.empty() ? GRPC_STATUS_OK : GRPC_STATUS_PERMISSION_DENIED, denial.c_str());
 }
 
-// Only gRPC's C API has credentials that fetch their certificate for each handshake, so this class
-// wraps them for the C++ API.
-class ReloadingCredentials final : public grpc::ServerCredentials {
- public:
-  ReloadingCredentials(ReloadableCertificate& certificate, const ClientAuthorizer& authorizer)
-      : credentials_(grpc_ssl_server_credentials_create_with_options(
-            grpc_ssl_server_credentials_create_options_using_config_fetcher(
-                certificate.requires_client_certificate()
-                    ? GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY
-                    : GRPC_SSL_DONT_REQUEST_CLIENT_CERTIFICATE,
-                FetchConfig, &certificate))) {
-    HF_CHECK(credentials_ != nullptr, "gRPC accepts a certificate that was validated");
-    if (authorizer) {
-      grpc_server_credentials_set_auth_metadata_processor(
-          credentials_,
-          {AuthorizeClient, [](void* state) { delete static_cast<ClientAuthorizer*>(state); },
-           new ClientAuthorizer(authorizer)});
-    }
+// Only gRPC's C API has credentials that fetch their certificate for each handshake.
+grpc_server_credentials* CreateCredentials(ReloadableCertificate& certificate,
+                                           const ClientAuthorizer& authorizer) {
+  grpc_server_credentials* const credentials = grpc_ssl_server_credentials_create_with_options(
+      grpc_ssl_server_credentials_create_options_using_config_fetcher(
+          certificate.requires_client_certificate()
+              ? GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY
+              : GRPC_SSL_DONT_REQUEST_CLIENT_CERTIFICATE,
+          FetchConfig, &certificate));
+  HF_CHECK(credentials != nullptr, "gRPC accepts a certificate that was validated");
+  if (authorizer) {
+    grpc_server_credentials_set_auth_metadata_processor(
+        credentials,
+        {AuthorizeClient, [](void* state) { delete static_cast<ClientAuthorizer*>(state); },
+         new ClientAuthorizer(authorizer)});
   }
-  ~ReloadingCredentials() override { grpc_server_credentials_release(credentials_); }
-  ReloadingCredentials(const ReloadingCredentials&) = delete;
-  ReloadingCredentials& operator=(const ReloadingCredentials&) = delete;
+  return credentials;
+}
+
+// Takes over credentials of the C API, and offers them to the C++ API.
+#if GRPC_CPP_VERSION_MINOR >= 64
+class WrappedCredentials final : public grpc::ServerCredentials {
+ public:
+  explicit WrappedCredentials(grpc_server_credentials* credentials)
+      : ServerCredentials(credentials) {}
+};
+#else
+class WrappedCredentials final : public grpc::ServerCredentials {
+ public:
+  explicit WrappedCredentials(grpc_server_credentials* credentials) : credentials_(credentials) {}
+  ~WrappedCredentials() override { grpc_server_credentials_release(credentials_); }
+  WrappedCredentials(const WrappedCredentials&) = delete;
+  WrappedCredentials& operator=(const WrappedCredentials&) = delete;
 
   void SetAuthMetadataProcessor(
       const std::shared_ptr<grpc::AuthMetadataProcessor>& /*processor*/) override {
-    HF_CHECK(false, "an authorizer is passed to the constructor instead");
+    HF_CHECK(false, "an authorizer is passed to CreateCredentials instead");
   }
 
  private:
@@ -69,6 +84,7 @@ class ReloadingCredentials final : public grpc::ServerCredentials {
 
   grpc_server_credentials* const credentials_;
 };
+#endif
 
 }  // namespace
 
@@ -96,8 +112,9 @@ grpc_ssl_server_certificate_config* ReloadableCertificate::TakeChangedConfig() {
 
 std::shared_ptr<grpc::ServerCredentials> MakeServerCredentials(ReloadableCertificate* certificate,
                                                                const ClientAuthorizer& authorizer) {
-  return certificate == nullptr ? grpc::InsecureServerCredentials()
-                                : std::make_shared<ReloadingCredentials>(*certificate, authorizer);
+  return certificate == nullptr
+             ? grpc::InsecureServerCredentials()
+             : std::make_shared<WrappedCredentials>(CreateCredentials(*certificate, authorizer));
 }
 
 }  // namespace holdfast::tls

@@ -17,13 +17,24 @@ std::shared_ptr<FileWatcherCertificateProvider> MakeFileWatcher(const TlsFiles& 
                                                           kRefreshSeconds);
 }
 
-void WatchConfiguredFiles(const TlsFiles& files,
-                          grpc::experimental::TlsCredentialsOptions& options) {
-  if (!files.certificate.empty()) {
-    options.watch_identity_key_cert_pairs();
-  }
-  if (!files.ca.empty()) {
-    options.watch_root_certs();
+// This is a template, so that it compiles with the older and the newer functions of gRPC.
+void WatchConfiguredFiles(const TlsFiles& files, auto& options) {
+  const auto watcher = MakeFileWatcher(files);
+  if constexpr (requires { options.set_root_certificate_provider(watcher); }) {
+    if (!files.certificate.empty()) {
+      options.set_identity_certificate_provider(watcher);
+    }
+    if (!files.ca.empty()) {
+      options.set_root_certificate_provider(watcher);
+    }
+  } else {
+    options.set_certificate_provider(watcher);
+    if (!files.certificate.empty()) {
+      options.watch_identity_key_cert_pairs();
+    }
+    if (!files.ca.empty()) {
+      options.watch_root_certs();
+    }
   }
 }
 
@@ -34,7 +45,6 @@ std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const TlsFiles&
     return grpc::SslCredentials({});
   }
   grpc::experimental::TlsChannelCredentialsOptions options;
-  options.set_certificate_provider(MakeFileWatcher(files));
   WatchConfiguredFiles(files, options);
   return grpc::experimental::TlsCredentials(options);
 }

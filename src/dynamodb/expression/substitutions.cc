@@ -5,6 +5,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "dynamodb/expression/errors.h"
 #include "dynamodb/values/limits.h"

@@ -6,6 +6,7 @@
 #include <cstdarg>
 #include <cstdio>
 #include <filesystem>
+#include <memory>
 #include <system_error>
 
 #include <fcntl.h>
@@ -16,6 +17,7 @@
 #include <rocksdb/perf_level.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
+#include <rocksdb/version.h>
 #include <rocksdb/write_buffer_manager.h>
 #include <unistd.h>
 
@@ -67,6 +69,8 @@ Status MakeFolder(const std::filesystem::path& folder) {
 rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cache>& cache,
                                              const RocksOptions& tuning) {
   rocksdb::BlockBasedTableOptions table;
+  // The default of newer versions would keep a build with Debian's RocksDB from opening the files.
+  table.format_version = 5;
   table.block_cache = cache;
   // Indexes and filters are partitioned and cached like data blocks. Memory then stays bounded for
   // any number of items, and a miss reads a few KiB instead of the filter of a whole file.
@@ -149,15 +153,23 @@ rocksdb::Options DatabaseOptions(const RocksOptions& tuning) {
   return options;
 }
 
+// Returns the argument through which RocksDB hands over a database that it has opened.
+auto Receive(std::unique_ptr<rocksdb::DB>& database) {
+#if ROCKSDB_MAJOR >= 10
+  return &database;
+#else
+  return std::out_ptr(database);
+#endif
+}
+
 // Each write is synced before the next begins, so a power cut can tear only the last one, which was
 // not acknowledged. If complete writes follow the damage, it has another cause, and acknowledged
 // writes are lost.
 bool LogIsDamagedOnlyAtItsEnd(rocksdb::Options options, const std::string& folder) {
   const auto last_write = [&](rocksdb::WALRecoveryMode mode) {
     options.wal_recovery_mode = mode;
-    rocksdb::DB* database = nullptr;
-    const rocksdb::Status opened = rocksdb::DB::OpenForReadOnly(options, folder, &database);
-    const std::unique_ptr<rocksdb::DB> owner(database);
+    std::unique_ptr<rocksdb::DB> database;
+    const rocksdb::Status opened = rocksdb::DB::OpenForReadOnly(options, folder, Receive(database));
     return opened.ok() ? database->GetLatestSequenceNumber() : 0;
   };
   return last_write(rocksdb::WALRecoveryMode::kPointInTimeRecovery) ==
@@ -187,17 +199,17 @@ Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
     return made.error();
   }
   rocksdb::Options options = DatabaseOptions(tuning);
-  rocksdb::DB* database = nullptr;
+  std::unique_ptr<rocksdb::DB> database;
   // This mode accepts a truncated log, but no other damage.
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
-  rocksdb::Status status = rocksdb::DB::Open(options, folder, &database);
+  rocksdb::Status status = rocksdb::DB::Open(options, folder, Receive(database));
   if (status.IsCorruption()) {
     if (!LogIsDamagedOnlyAtItsEnd(options, folder)) {
       return CorruptError(folder +
                           "/*.log: damaged before its end, so acknowledged writes are lost");
     }
     options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
-    status = rocksdb::DB::Open(options, folder, &database);
+    status = rocksdb::DB::Open(options, folder, Receive(database));
   }
   if (IsLocked(status)) {
     return BusyError(folder + " is open in another process");
@@ -208,7 +220,7 @@ Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
   // The level applies to this thread, which will write. By default RocksDB counts every key
   // comparison, which costs about 5 % of a write.
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
-  return std::shared_ptr<rocksdb::DB>(database);
+  return std::shared_ptr<rocksdb::DB>(std::move(database));
 }
 
 }  // namespace holdfast::keyspace

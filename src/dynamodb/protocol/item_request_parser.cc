@@ -7,6 +7,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "dynamodb/expression/parse.h"
 #include "dynamodb/protocol/legacy.h"

@@ -6,6 +6,7 @@
 
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "dynamodb/protocol/json_node.h"
 #include "dynamodb/protocol/value_json.h"

@@ -7,6 +7,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/time/time.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/percent_decode.h"
 #include "common/base/text.h"

@@ -2,6 +2,7 @@
 #include "orders/store/tables.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/check.h"
 #include "common/base/errors.h"

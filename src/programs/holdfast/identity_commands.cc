@@ -12,6 +12,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "client/connect/service.h"
 #include "common/auth/token_hash.h"

@@ -409,7 +409,7 @@ void AddQuotaSimulate(CommandLine& line) {
   verb.Time("--round-trip", options->round_trip,
             "Round trip between the agents of a leased pool and the service (default 80ms)")
       .Texts("--partition", options->partitions,
-             "Cut a region off between two seconds of the replay, as in eu=20-40. Repeatable")
+             "Cut a region off between two seconds of the replay, as in eu=20-40. Can be repeated")
       .Number("--seed", options->seed,
               "Let the requests of each second arrive at random times, drawn with this seed")
       .Path("--plot", options->plot,

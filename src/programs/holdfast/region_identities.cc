@@ -6,6 +6,7 @@
 
 #include <absl/strings/str_join.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "client/connect/service.h"
 #include "common/auth/token_hash.h"

@@ -11,6 +11,7 @@
 
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "client/connect/service.h"
 #include "common/base/errors.h"

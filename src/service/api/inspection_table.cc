@@ -220,7 +220,8 @@ void WriteLeaderChanges(const Surroundings& server, const Caller& /*caller*/,
   for (const journal::etcd::LeaderChange& change : member.leader_changes) {
     v1::LeaderChange& row = *dynamic_cast<v1::ListLeaderChangesResponse&>(response).add_changes();
     v1::LeaderChange::Cause cause = v1::LeaderChange::CAUSE_UNSPECIFIED;
-    v1::LeaderChange::Cause_Parse(change.cause.name, &cause);  // A later release may know more.
+    // A later release may know more causes.
+    std::ignore = v1::LeaderChange::Cause_Parse(change.cause.name, &cause);
     row.set_epoch(change.epoch);
     WriteTime(change.at, *row.mutable_at());
     row.set_cause(cause);

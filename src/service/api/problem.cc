@@ -85,7 +85,7 @@ std::string RpcDetails(const Error& error) {
   v1::RpcStatus status;
   status.set_code(RpcCode(error.code));
   status.set_message(error.message);
-  status.add_details()->PackFrom(problem);
+  std::ignore = status.add_details()->PackFrom(problem);
   return status.SerializeAsString();
 }
 

@@ -26,7 +26,7 @@ void Fill(Message& message) {
   const google::protobuf::Reflection& reflection = *message.GetReflection();
   for (int i = 0; i < type.field_count(); ++i) {
     const FieldDescriptor& field = *type.field(i);
-    const std::string& name = field.name();
+    const std::string name(field.name());
     if (name == "acquire") {
       Fill(*reflection.MutableMessage(&message, &field));
     } else if (name == "lease_id" || (name == "session_id" && type.name() != "AcquireRequest")) {
@@ -148,7 +148,7 @@ TEST(ApiTable, EveryMethodOfTheProtoFilesIsServed) {
     const auto* service = pool.FindServiceByName(std::string("holdfast.v1.") + name);
     ASSERT_NE(service, nullptr) << name;
     for (int i = 0; i < service->method_count(); ++i) {
-      EXPECT_EQ(served.count(service->method(i)->full_name()), 1U)
+      EXPECT_EQ(served.count(std::string(service->method(i)->full_name())), 1U)
           << service->method(i)->full_name();
     }
   }

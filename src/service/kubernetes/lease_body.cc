@@ -7,12 +7,12 @@
 
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
-#include <google/protobuf/stubs/logging.h>
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/time_util.h>
 #include <nlohmann/json.hpp>
 
 #include "common/base/names.h"
+#include "common/base/protobuf_versions.h"
 #include "common/base/text.h"
 #include "kubernetes/lease.pb.h"
 #include "service/kubernetes/json.h"
@@ -28,7 +28,7 @@ constexpr std::string_view kProtobufPrefix("k8s\0", 4);
 
 MaybeFailure DecodeProtobuf(std::string_view body, google::protobuf::Message& message,
                             wire::Envelope& envelope) {
-  const google::protobuf::LogSilencer silencer;  // The library would log each invalid string.
+  const ProtobufLogSilencer silencer;
   if (body.starts_with(kProtobufPrefix) &&
       envelope.ParseFromString(std::string(body.substr(kProtobufPrefix.size()))) &&
       message.ParseFromString(envelope.raw())) {
@@ -48,8 +48,9 @@ MaybeFailure DecodeJson(const std::string& body, google::protobuf::Message& mess
   options.ignore_unknown_fields = true;
   const auto status = google::protobuf::util::JsonStringToMessage(body, &message, options);
   if (!status.ok()) {
-    return Failure(400, fmt::format("the body cannot be handled as a {}: {}",
-                                    message.GetDescriptor()->name(), status.message().ToString()));
+    return Failure(
+        400, fmt::format("the body cannot be handled as a {}: {}", message.GetDescriptor()->name(),
+                         std::string(status.message())));
   }
   return std::nullopt;
 }

@@ -9,6 +9,7 @@
 
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/grpc/library_log.h"
 #include "common/net/descriptors.h"
 #include "common/net/listen.h"
 #include "common/process/heartbeat.h"

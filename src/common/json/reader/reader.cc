@@ -40,23 +40,29 @@ std::string FormatDouble(double number) {
 
 // Recursion is bounded, since the parser has bounded the depth.
 Json ToTree(const simdjson::dom::element& element) {
-  switch (element.type()) {
-    case simdjson::dom::element_type::ARRAY:
-      return ToTree(simdjson::dom::array(element));
-    case simdjson::dom::element_type::OBJECT:
-      return ToTree(simdjson::dom::object(element));
-    case simdjson::dom::element_type::STRING:
-      return {std::string(std::string_view(element))};
-    case simdjson::dom::element_type::INT64:
-      return {JsonNumber{std::to_string(std::int64_t(element))}};
-    case simdjson::dom::element_type::UINT64:
-      return {JsonNumber{std::to_string(std::uint64_t(element))}};
-    case simdjson::dom::element_type::DOUBLE:
-      return {JsonNumber{FormatDouble(double(element))}};
-    case simdjson::dom::element_type::BOOL:
-      return {bool(element)};
-    case simdjson::dom::element_type::NULL_VALUE:
-      break;
+  // This is no switch, because newer versions of simdjson have more types, which are opt-in.
+  using Type = simdjson::dom::element_type;
+  const Type type = element.type();
+  if (type == Type::STRING) {
+    return {std::string(std::string_view(element))};
+  }
+  if (type == Type::OBJECT) {
+    return ToTree(simdjson::dom::object(element));
+  }
+  if (type == Type::ARRAY) {
+    return ToTree(simdjson::dom::array(element));
+  }
+  if (type == Type::INT64) {
+    return {JsonNumber{std::to_string(std::int64_t(element))}};
+  }
+  if (type == Type::UINT64) {
+    return {JsonNumber{std::to_string(std::uint64_t(element))}};
+  }
+  if (type == Type::DOUBLE) {
+    return {JsonNumber{FormatDouble(double(element))}};
+  }
+  if (type == Type::BOOL) {
+    return {bool(element)};
   }
   return {nullptr};
 }

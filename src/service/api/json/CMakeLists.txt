@@ -4,6 +4,10 @@ holdfast_module(api_json
   LIBS absl::flat_hash_set fmt::fmt PkgConfig::simdjson
   TESTS differential_test.cc mapping_test.cc oracle.cc
   TEST_LIBS nlohmann_json::nlohmann_json)
+if(HOLDFAST_TESTS)
+  # The oracle finds messages by their names, which the linker cannot know.
+  set_target_properties(holdfast_api_json_test PROPERTIES LINK_LIBRARY_OVERRIDE_holdfast_proto WHOLE_ARCHIVE)
+endif()
 holdfast_fuzzer(json_mapping_fuzz SOURCES mapping_fuzz.cc oracle.cc DEPS api_json LIBS nlohmann_json::nlohmann_json)
 
 set(generator "${PROJECT_SOURCE_DIR}/scripts/generate_json.py")

@@ -89,7 +89,7 @@ class TextGenerator {
         return OddMember();
       }
       const FieldDescriptor& field = *type.field(choose_.Index(type.field_count()));
-      const std::string& name = choose_.OneIn(2) ? field.name() : field.json_name();
+      const std::string name(choose_.OneIn(2) ? field.name() : field.json_name());
       return fmt::format("\"{}\":{}", name, Member(field));
     });
   }
@@ -128,7 +128,7 @@ class TextGenerator {
     }
     if (const auto* type = field.enum_type()) {
       const auto& value = *type->value(choose_.Index(type->value_count()));
-      return choose_.From({'"' + value.name() + '"', std::to_string(value.number())});
+      return choose_.From({'"' + std::string(value.name()) + '"', std::to_string(value.number())});
     }
     if (field.type() == FieldDescriptor::TYPE_BOOL) {
       return choose_.From({"true", "false", "\"true\""});
@@ -222,7 +222,8 @@ void AddValue(Chooser& choose, Message& message, const FieldDescriptor& field) {
       return Fill(choose, field.is_repeated() ? *reflection.AddMessage(&message, &field)
                                               : *reflection.MutableMessage(&message, &field));
     case FieldDescriptor::CPPTYPE_STRING:
-      return store(&Reflection::SetString, &Reflection::AddString, RandomString(choose));
+      return field.is_repeated() ? reflection.AddString(&message, &field, RandomString(choose))
+                                 : reflection.SetString(&message, &field, RandomString(choose));
     case FieldDescriptor::CPPTYPE_ENUM:
       return store(&Reflection::SetEnumValue, &Reflection::AddEnumValue,
                    choose.Index(field.enum_type()->value_count() + 2) - 1);
@@ -325,6 +326,7 @@ TEST(JsonDifferential, ReadsEveryOddValueIntoEveryKindOfFieldLikeProtobuf) {
   }
 }
 
+#if GOOGLE_PROTOBUF_VERSION < 4022000  // See kOracleIsExact.
 TEST(JsonDifferential, DiffersOnlyInTheStatedExceptions) {
   const auto exception = [](std::string_view type, const std::string& text) {
     const ReadComparison result = CompareReading(RequestSchema(type), text);
@@ -342,6 +344,7 @@ TEST(JsonDifferential, DiffersOnlyInTheStatedExceptions) {
             "zero byte or second byte order mark");
   EXPECT_EQ(exception("TakeRequest", R"({"(a)b":1})"), "misleading text");
 }
+#endif
 
 TEST(JsonDifferential, PrintsRandomResponsesLikeProtobuf) {
   int total = 0;

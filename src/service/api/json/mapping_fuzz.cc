@@ -8,6 +8,7 @@
 #include <google/protobuf/message.h>
 
 #include "common/base/check.h"
+#include "common/base/protobuf_versions.h"
 #include "service/api/json/oracle.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -22,7 +23,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       difference = api::CompareReading(*schema, rest).difference;
     }
   }
-  const google::protobuf::LogSilencer silencer;
+  const ProtobufLogSilencer silencer;
   for (const api::ResponsePrinter& printer : api::ResponsePrinters()) {
     if (printer.full_name == type) {
       const auto response = api::NewMessage(type);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <set>
 #include <vector>
 
 #include <fmt/format.h>
@@ -12,6 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/base/check.h"
+#include "common/base/protobuf_versions.h"
 #include "common/base/utf8.h"
 #include "service/api/json/read.h"
 
@@ -47,13 +49,13 @@ Status ReadReflectively(const std::string& json, Message& message) {
   if (!nlohmann::json::accept(json)) {
     return InvalidArgument("body", "one JSON object in UTF-8", "the body is not valid JSON");
   }
-  const google::protobuf::LogSilencer silencer;
+  const ProtobufLogSilencer silencer;
   const auto status = google::protobuf::util::JsonStringToMessage(json, &message);
   if (status.ok()) {
     return {};
   }
   const std::string field = FieldIn(std::string(status.message()));
-  const std::string& type = message.GetDescriptor()->full_name();
+  const std::string type(message.GetDescriptor()->full_name());
   if (field.empty()) {
     return InvalidArgument("body", "JSON for " + type, "the body is not valid JSON for " + type);
   }
@@ -73,16 +75,19 @@ std::string ResultText(const Status& status, const Message& message) {
 struct TextTraits {
   int depth = 0;
   bool has_empty_name = false;
+  bool has_repeated_name = false;  // Names in different objects count too.
   bool has_misleading_text = false;
 };
 
 TextTraits TraitsOf(const std::string& json) {
   using Event = nlohmann::json::parse_event_t;
   TextTraits traits;
-  const auto observe = [&traits](int depth, Event event, const nlohmann::json& value) {
+  std::set<std::string> names;
+  const auto observe = [&](int depth, Event event, const nlohmann::json& value) {
     traits.depth = std::max(traits.depth, depth);
     if (const auto* text = value.get_ptr<const std::string*>()) {
       const bool is_name = event == Event::key;
+      traits.has_repeated_name |= is_name && !names.insert(*text).second;
       traits.has_empty_name |= is_name && text->empty();
       traits.has_misleading_text |= text->find(kUnknownField.substr(1)) != std::string::npos ||
                                     (is_name && text->find_first_of(" (") == 0);
@@ -166,7 +171,9 @@ ReadComparison CompareReading(const MessageSchema& schema, const std::string& te
   const Status actual = ReadRequest(text, schema, *actual_message);
   const std::string expected_text = ResultText(expected, *expected_message);
   const std::string actual_text = ResultText(actual, *actual_message);
-  if (expected_text == actual_text) {
+  const bool is_comparable =
+      kOracleIsExact || (expected.ok() && actual.ok() && !TraitsOf(json).has_repeated_name);
+  if (expected_text == actual_text || !is_comparable) {
     return {actual.ok(), "", ""};
   }
   const std::string exception = actual.ok() ? "" : ExceptionFor(json, expected, actual.error());
@@ -181,17 +188,19 @@ ReadComparison CompareReading(const MessageSchema& schema, const std::string& te
 std::string ComparePrinting(const ResponsePrinter& printer, const Message& response) {
   const std::string actual = printer.print(response);
   HF_CHECK(nlohmann::json::accept(actual), "every response is JSON");
-  const google::protobuf::LogSilencer silencer;
+  const ProtobufLogSilencer silencer;
   // Parsing checks that all strings are UTF-8.
   if (!NewMessage(printer.full_name)->ParseFromString(response.SerializeAsString())) {
     return "";
   }
-  google::protobuf::util::JsonPrintOptions options;
-  options.preserve_proto_field_names = true;
-  options.always_print_primitive_fields = true;
+  const auto options = CompleteJsonOptions();
   std::string expected;
   if (!google::protobuf::util::MessageToJsonString(response, &expected, options).ok() ||
       expected == actual || HasMixedSigns(response)) {
+    return "";
+  }
+  // The newer printer has another order of fields.
+  if (!kOracleIsExact && nlohmann::json::parse(expected) == nlohmann::json::parse(actual)) {
     return "";
   }
   return fmt::format("{}\n  protobuf:  {}\n  generated: {}", printer.full_name, expected, actual);

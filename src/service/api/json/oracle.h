@@ -6,9 +6,15 @@
 #include <string>
 #include <string_view>
 
+#include <google/protobuf/stubs/common.h>
+
 #include "service/api/json/schema.h"
 
 namespace holdfast::api {
+
+// Protobuf 22 has a new converter, which refuses other texts, has other messages, and merges
+// repeated names differently. With it, only the values of the remaining texts are compared.
+inline constexpr bool kOracleIsExact = GOOGLE_PROTOBUF_VERSION < 4022000;
 
 std::unique_ptr<google::protobuf::Message> NewMessage(std::string_view full_name);
 

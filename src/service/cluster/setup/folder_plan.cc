@@ -1,6 +1,7 @@
 #include "service/cluster/setup/folder_plan.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/status_macros.h"
 #include "common/storage/posix_file_system.h"

@@ -8,6 +8,7 @@
 #include "common/base/check.h"
 #include "common/base/crc32c.h"
 #include "common/base/errors.h"
+#include "common/base/protobuf_versions.h"
 #include "holdfast/cluster/supervisor.pb.h"
 
 namespace holdfast::cluster {
@@ -182,10 +183,8 @@ Result<Report> ReadReport(const wire::Report& message) {
 std::string MembershipToJson(const Membership& membership) {
   wire::Membership message;
   WriteMembership(membership, message);
-  google::protobuf::util::JsonPrintOptions options;
+  auto options = CompleteJsonOptions();
   options.add_whitespace = true;
-  options.always_print_primitive_fields = true;
-  options.preserve_proto_field_names = true;
   std::string text;
   const bool printed = google::protobuf::util::MessageToJsonString(message, &text, options).ok();
   HF_CHECK(printed, "a membership can be printed");

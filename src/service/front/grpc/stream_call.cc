@@ -28,18 +28,18 @@ constexpr Duration kReservedStreamTime = Seconds(1);
 // A frame that was read. Operations that are answered at once stay in it until they are.
 struct InFrame {
   google::protobuf::Arena arena;
-  v1::OperationFrame* frame = google::protobuf::Arena::CreateMessage<v1::OperationFrame>(&arena);
+  v1::OperationFrame* frame = v1::OperationFrame::default_instance().New(&arena);
 };
 
 // A frame that is being filled with results.
 struct OutFrame {
   google::protobuf::Arena arena;
-  v1::ResultFrame* frame = google::protobuf::Arena::CreateMessage<v1::ResultFrame>(&arena);
+  v1::ResultFrame* frame = v1::ResultFrame::default_instance().New(&arena);
   std::size_t bytes = 0;
 
   void Reset() {
     arena.Reset();
-    frame = google::protobuf::Arena::CreateMessage<v1::ResultFrame>(&arena);
+    frame = v1::ResultFrame::default_instance().New(&arena);
     bytes = 0;
   }
 };

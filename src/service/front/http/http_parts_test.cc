@@ -30,7 +30,7 @@ TEST(HttpRoutesTest, EveryVerbOfTheApiHasAPathOfItsOwn) {
   for (const auto* file :
        {v1::AcquireRequest::descriptor()->file(), v1::GetStatusRequest::descriptor()->file()}) {
     for (int i = 0; i < file->service(0)->method_count(); ++i) {
-      EXPECT_EQ(verbs.count(file->service(0)->method(i)->name()), 1U)
+      EXPECT_EQ(verbs.count(std::string(file->service(0)->method(i)->name())), 1U)
           << file->service(0)->method(i)->full_name();
     }
   }
