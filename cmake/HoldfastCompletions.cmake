@@ -12,7 +12,8 @@ set(names ${PROGRAM} _${PROGRAM} ${PROGRAM}.fish)
 
 if(EXISTS "${HOLDFAST}")
   foreach(shell folder name IN ZIP_LISTS shells folders names)
-    execute_process(COMMAND "${HOLDFAST}" completion ${shell} OUTPUT_VARIABLE script COMMAND_ERROR_IS_FATAL ANY)
+    execute_process(COMMAND ${EMULATOR} "${HOLDFAST}" completion ${shell}
+                    OUTPUT_VARIABLE script COMMAND_ERROR_IS_FATAL ANY)
     string(REPLACE holdfast ${PROGRAM} script "${script}")
     # This writes the file only if it differs, so installations of one build can run side by side.
     file(CONFIGURE OUTPUT "${SCRATCH}/${name}" CONTENT "@script@" @ONLY)

@@ -23,8 +23,8 @@ set(HOLDFAST_CLIENT_PROPERTIES POSITION_INDEPENDENT_CODE ON CXX_VISIBILITY_PRESE
 # It does not log: HOLDFAST_CLIENT_ONLY leaves them out.
 set(HOLDFAST_NOT_FOR_CLIENT log.cc spdlog::spdlog)
 
-# The code is free of warnings with the compilers of CI. Those of another compiler must not stop a user's build.
-if(NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)[.]")
+# The code is free of warnings with the compilers and libraries of CI. Those of others must not stop a user's build.
+if(HOLDFAST_ENVIRONMENT OR NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)[.]")
   set(HOLDFAST_WERROR OFF)
 endif()
 

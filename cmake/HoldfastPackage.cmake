@@ -28,9 +28,8 @@ endfunction()
 
 # The programs need a newer C++ runtime than Debian has, so releases bring the compiler's. These are stripped copies.
 set(runtime_libraries "")
-foreach(name IN ITEMS libstdc++.so.6 libgcc_s.so.1)
-  execute_process(COMMAND "${HOLDFAST_GXX}" -print-file-name=${name}
-                  OUTPUT_VARIABLE library OUTPUT_STRIP_TRAILING_WHITESPACE)
+foreach(library IN LISTS HOLDFAST_GCC_RUNTIME)
+  cmake_path(GET library FILENAME name)
   set(copy "${PROJECT_BINARY_DIR}/runtime/${name}")
   add_custom_command(OUTPUT "${copy}" DEPENDS "${library}" VERBATIM
                      COMMAND "${CMAKE_STRIP}" --strip-unneeded --remove-section=.comment -o "${copy}" "${library}")
@@ -48,6 +47,7 @@ endfunction()
 function(_holdfast_install_completions program component)
   install(CODE "set(PROGRAM ${program})
                 set(HOLDFAST \"$<TARGET_FILE:holdfast>\")
+                set(EMULATOR \"${CMAKE_CROSSCOMPILING_EMULATOR}\")
                 set(SCRATCH \"${PROJECT_BINARY_DIR}/completions\")
                 set(DATADIR \"${CMAKE_INSTALL_DATADIR}\")
                 include(\"${PROJECT_SOURCE_DIR}/cmake/HoldfastCompletions.cmake\")"

@@ -11,7 +11,7 @@ set(HOLDFAST_HEADERS_std
     <map> <memory> <mutex> <optional> <set> <string> <thread> <unordered_map> <variant> <vector>
     <absl/container/btree_map.h> <absl/container/btree_set.h> <absl/container/flat_hash_map.h> <fmt/format.h>)
 set(HOLDFAST_HEADERS_grpc ${HOLDFAST_HEADERS_std} <grpcpp/grpcpp.h> <grpcpp/impl/codegen/proto_utils.h>
-    <google/protobuf/duration.pb.h> <google/protobuf/timestamp.pb.h> <google/protobuf/map_field_inl.h>)
+    <google/protobuf/duration.pb.h> <google/protobuf/timestamp.pb.h> <google/protobuf/map_field.h>)
 set(HOLDFAST_HEADERS_test ${HOLDFAST_HEADERS_std} <gmock/gmock.h> <gtest/gtest.h>)
 
 function(holdfast_precompile target headers)

@@ -59,7 +59,7 @@ function(holdfast_proto_module name)
   if(HOLDFAST_PRECOMPILE AND count GREATER 4)
     target_precompile_headers(
       holdfast_${name} PRIVATE <google/protobuf/duration.pb.h> <google/protobuf/timestamp.pb.h>
-      <google/protobuf/map_field_inl.h> <google/protobuf/reflection_ops.h> <google/protobuf/wire_format.h>)
+      <google/protobuf/map_field.h> <google/protobuf/reflection_ops.h> <google/protobuf/wire_format.h>)
   endif()
 endfunction()
 
@@ -72,9 +72,14 @@ function(holdfast_grpc_stubs name)
     return()
   endif()
   get_target_property(root holdfast_${arg_OF} PROTO_ROOT)
+  if(CMAKE_CROSSCOMPILING)
+    find_program(HOLDFAST_GRPC_PLUGIN grpc_cpp_plugin REQUIRED)
+  else()
+    set(HOLDFAST_GRPC_PLUGIN "$<TARGET_FILE:gRPC::grpc_cpp_plugin>")
+  endif()
   _holdfast_generated_library(${name} "${root}" "${arg_SERVICES}" .grpc.pb
                               "--grpc_out=${CMAKE_CURRENT_BINARY_DIR}/generated"
-                              "--plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin>")
+                              "--plugin=protoc-gen-grpc=${HOLDFAST_GRPC_PLUGIN}")
   target_link_libraries(holdfast_${name} PUBLIC holdfast_${arg_OF})
   set_target_properties(holdfast_${name} PROPERTIES UNITY_BUILD "${HOLDFAST_UNITY}" EXCLUDE_FROM_ALL ON)
   holdfast_precompile(holdfast_${name} grpc)

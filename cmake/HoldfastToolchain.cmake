@@ -8,24 +8,38 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 
-# The GCC whose standard library the programs use, and whose runtime libraries a release includes.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  set(HOLDFAST_GXX "${CMAKE_CXX_COMPILER}" CACHE INTERNAL "")
-else()
-  set(HOLDFAST_GXX g++ CACHE INTERNAL "")
-endif()
-
-# clang would take the standard library of the distribution's g++, which can be much older than the g++ on the PATH.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  execute_process(COMMAND ${HOLDFAST_GXX} -dumpfullversion OUTPUT_VARIABLE gcc_version OUTPUT_STRIP_TRAILING_WHITESPACE)
+# The GCC whose standard library the programs use, and whose runtime libraries a release includes. A toolchain file for
+# another processor names it instead.
+if(NOT CMAKE_CROSSCOMPILING)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    set(gxx "${CMAKE_CXX_COMPILER}")
+  else()
+    set(gxx g++)
+  endif()
+  execute_process(COMMAND ${gxx} -dumpfullversion OUTPUT_VARIABLE gcc_version OUTPUT_STRIP_TRAILING_WHITESPACE)
   if(NOT gcc_version VERSION_GREATER_EQUAL 16)
     message(FATAL_ERROR "Holdfast needs the standard library of GCC 16. Put its g++ on the PATH.")
   endif()
-  execute_process(COMMAND ${HOLDFAST_GXX} -print-libgcc-file-name OUTPUT_VARIABLE libgcc COMMAND_ERROR_IS_FATAL ANY)
-  cmake_path(GET libgcc PARENT_PATH gcc_folder)
-  cmake_path(NORMAL_PATH gcc_folder)
-  add_compile_options("--gcc-install-dir=${gcc_folder}")
-  add_link_options("--gcc-install-dir=${gcc_folder}")
+  set(HOLDFAST_GCC_VERSION ${gcc_version} CACHE INTERNAL "")
+  set(HOLDFAST_GCC_RUNTIME "")
+  foreach(name IN ITEMS libstdc++.so.6 libgcc_s.so.1)
+    execute_process(COMMAND ${gxx} -print-file-name=${name} OUTPUT_VARIABLE library OUTPUT_STRIP_TRAILING_WHITESPACE)
+    list(APPEND HOLDFAST_GCC_RUNTIME "${library}")
+  endforeach()
+
+  # clang would take the standard library of the distribution's g++, which can be much older than the g++ on the PATH.
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    execute_process(COMMAND ${gxx} -print-libgcc-file-name OUTPUT_VARIABLE libgcc COMMAND_ERROR_IS_FATAL ANY)
+    cmake_path(GET libgcc PARENT_PATH gcc_folder)
+    cmake_path(NORMAL_PATH gcc_folder)
+    add_compile_options("--gcc-install-dir=${gcc_folder}")
+    add_link_options("--gcc-install-dir=${gcc_folder}")
+  endif()
+endif()
+
+# A fused multiply-add rounds differently, so the simulators would take other paths on arm64 than on x86-64.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  add_compile_options(-ffp-contract=off)
 endif()
 
 # Debian's Abseil includes <ciso646>, which has a #warning since C++20.

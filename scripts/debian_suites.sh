@@ -4,7 +4,7 @@
 # A script that sources this file defines two functions, which run in an empty folder:
 #   list_packages  prints the names of the packages. It can ask `suite_apt`.
 #   is_usable      checks the files that were unpacked into the folder `files`.
-# It may also replace order_suites.
+# It may also replace order_suites, and set `architecture` to get the packages of another one.
 
 all_suites=(sid forky trixie)
 
@@ -13,15 +13,18 @@ suite_apt() {
   "$1" --quiet=2 -o "Dir::Etc::SourceList=${PWD}/sources.list" -o Dir::Etc::SourceParts=- \
     -o "Dir::State::Lists=${PWD}/lists" -o "Dir::Cache=${PWD}/cache" -o Dir::State::Status=/dev/null \
     -o Acquire::Languages=none -o Acquire::Retries=2 -o Acquire::http::Timeout=30 -o "APT::Sandbox::User=$(id -un)" \
-    "${@:2}"
+    ${architecture:+-o "APT::Architecture=${architecture}" -o "APT::Architectures=${architecture}"} "${@:2}"
 }
 
-# read_suite SUITE: downloads the suite's list of packages into the current folder, and verifies its signature.
+# read_suite SUITE [--with-updates]: downloads the suite's list of packages into the current folder, and verifies its
+# signature. Only a released suite has updates.
 read_suite() {
   local mirror=${HOLDFAST_DEBIAN_MIRROR:-http://deb.debian.org/debian}
+  local sources=("${mirror} $1")
   [[ ! -f verified ]] || return 0
-  mkdir -p lists/partial cache
-  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror} $1 main" >sources.list
+  [[ $# -eq 1 ]] || sources+=("${mirror} $1-updates" "${mirror%/}-security $1-security")
+  mkdir -p lists/partial cache/archives/partial
+  printf 'deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] %s main\n' "${sources[@]}" >sources.list
   suite_apt apt-get update --error-on=any && touch verified
 }
 

@@ -3,8 +3,11 @@
 #
 # Installs the named groups and packages of scripts/packages.txt, or all of them, on Debian or Ubuntu, as root
 # or through sudo, and asks nothing. With everything installed it returns at once and changes nothing.
+# An active conda environment of environment.yml replaces the groups that `./dev try` and `./dev test` need.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
+# shellcheck source=scripts/environment.sh
+source ./environment.sh
 
 # first_among LINE NAMES: prints the first alternative of a line of packages.txt that is one of the lines of NAMES.
 first_among() {
@@ -30,11 +33,20 @@ line_of() {
   return 1
 }
 
+if [[ $# -gt 0 ]] && uses_environment; then
+  others=()
+  for name in "$@"; do
+    [[ ${name} =~ ^--(server|stores|quick|test|release)$ ]] || others+=("${name}")
+  done
+  [[ ${#others[@]} -gt 0 ]] || exit 0
+  set -- "${others[@]}"
+fi
+
 wanted=$(sed '/^#/d; /^$/d' packages.txt)
 if [[ $# -gt 0 ]]; then
   wanted=""
   for name in "$@"; do
-    if [[ ${name} =~ ^--([a-z]+)$ ]] && grep -q "^# ${BASH_REMATCH[1]}:" packages.txt; then
+    if [[ ${name} =~ ^--([a-z0-9]+)$ ]] && grep -q "^# ${BASH_REMATCH[1]}:" packages.txt; then
       wanted+=$(sed "1,/^# ${BASH_REMATCH[1]}:/d" packages.txt | sed '/^$/,$d')$'\n'
     elif line=$(line_of "${name}"); then
       wanted+=${line}$'\n'
@@ -99,7 +111,11 @@ restore_guard() {
 }
 
 if ! command -v apt-get >/dev/null; then
-  echo "install_deps: needs apt-get (Debian or Ubuntu); docs/internals/dependencies.md lists what to install" >&2
+  if uses_environment; then
+    echo "install_deps: this command needs Debian, because environment.yml lacks these packages: ${*:-all groups}" >&2
+  else
+    echo "install_deps: this system has no apt-get. ${environment_advice}" >&2
+  fi
   exit 69
 fi
 mapfile -t missing < <(missing_packages)
@@ -109,6 +125,7 @@ fi
 if [[ $(id -u) -ne 0 ]]; then
   if ! command -v sudo >/dev/null; then
     echo "install_deps: run as root, or install sudo; missing: ${missing[*]}" >&2
+    uses_environment || echo "${environment_advice}" >&2
     exit 77
   fi
   echo "installing ${#missing[@]} Debian packages through sudo"

@@ -46,7 +46,9 @@ class InstallDeps(unittest.TestCase):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.guard = self.root / "usr/sbin/policy-rc.d"
         self.guard.parent.mkdir(parents=True)
-        shutil.copy(SCRIPT, self.root)
+        for script in (SCRIPT, SCRIPT.with_name("environment.sh")):
+            shutil.copy(script, self.root)
+        self.variables = {"PATH": f"{self.root}:{os.defpath}", "DPKG_ROOT": str(self.root)}
         (self.root / "packages.txt").write_text(PACKAGES)
         for name, text in PROGRAMS.items():
             (self.root / name).write_text(f'#!/bin/sh\ncd "$DPKG_ROOT"\n{text}\n')
@@ -57,7 +59,7 @@ class InstallDeps(unittest.TestCase):
         for name, text in (("offered", offered.replace(" ", "\n")), ("status", status), ("calls", "")):
             (self.root / name).write_text(text)
         done = subprocess.run([self.root / SCRIPT.name, *words], capture_output=True, text=True, check=False,
-                              env={"PATH": f"{self.root}:{os.defpath}", "DPKG_ROOT": str(self.root)})
+                              env=self.variables)
         self.assertEqual(done.returncode, code, done)
         self.output = done.stdout + done.stderr
         self.calls = (self.root / "calls").read_text().split()
@@ -66,6 +68,29 @@ class InstallDeps(unittest.TestCase):
     def test_the_first_alternative_on_offer_is_installed(self):
         self.assertEqual(self.install("--server", offered="g++ libnew-dev libold-dev npm"), ["g++", "libold-dev"])
         self.assertEqual(self.install("--server", offered="g++ libnew-dev npm"), ["g++", "libnew-dev"])
+
+    def activate(self, *programs):
+        self.variables["CONDA_PREFIX"] = str(self.root / "conda")
+        (self.root / "conda/bin").mkdir(parents=True)
+        for name in programs:
+            (self.root / "conda/bin" / name).touch(0o755)
+
+    def test_an_active_environment_replaces_the_libraries_but_not_the_other_groups(self):
+        self.activate("g++", "grpc_cpp_plugin")
+        self.assertEqual((self.install("--server"), self.calls), ([], []))
+        self.assertEqual(self.install("--server", "--slow", offered="g++ libold-dev npm"), ["npm"])
+
+    def test_another_environment_replaces_nothing(self):
+        self.activate("g++")
+        self.assertEqual(self.install("--server", offered="g++ libold-dev"), ["g++", "libold-dev"])
+
+    def test_a_system_without_apt_is_told_about_the_environment(self):
+        (self.root / "apt-get").unlink()
+        for name in ("bash", "dirname", "grep", "sed", "sort"):
+            (self.root / name).symlink_to(shutil.which(name))
+        self.variables["PATH"] = str(self.root)
+        self.install("--server", code=EXIT_UNAVAILABLE)
+        self.assertIn("micromamba create --file environment.yml", self.output)
 
     def test_a_name_stands_for_its_whole_line(self):
         self.assertEqual(self.install("libold-dev", offered="g++ libnew-dev"), ["libnew-dev"])

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# usage: install_etcd.sh [--recorded | --newest | SUITE...]
+# usage: install_etcd.sh [--arm64] [--recorded | --newest | SUITE...]
 #
 # Puts an etcd 3.5 of Debian's suites into build/etcd/3.5, for the tests, the benchmarks and the release, and prints its
 # version. It is the build of scripts/release/etcd.toml if a suite still has that, and otherwise the newest one.
@@ -7,9 +7,15 @@
 #
 # What is installed stays until the record changes. With --recorded, it stays only if it is the recorded build.
 # --newest replaces it with the newest one, and naming suites with the newest one of those.
+# With --arm64, the etcd 3.5 of that architecture goes into build/etcd/arm64/3.5 instead.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 folder=${root}/build/etcd
+if [[ ${1:-} == --arm64 ]]; then
+  architecture=arm64
+  folder+=/arm64
+  shift
+fi
 # shellcheck source=scripts/debian_suites.sh
 source "${root}/scripts/debian_suites.sh"
 record=${root}/scripts/release/etcd.toml
@@ -41,9 +47,11 @@ order_suites() {
 
 # The package stays beside the programs, because a release takes etcd's licence and its list of modules from it.
 is_usable() {
-  [[ $(files/usr/bin/etcd --version) == "etcd Version: 3.5."* &&
-    $(files/usr/bin/etcdctl version) == "etcdctl version: 3.5."* ]] &&
-    mv etcd-server_*.deb files/usr/bin/etcd-server.deb && cp "${record}" files/usr/bin/record
+  [[ $(dpkg-deb --field etcd-server_*.deb Version) == 3.5.* ]] || return
+  if [[ -z ${architecture:-} ]]; then  # A newer suite's build may need a newer C library.
+    files/usr/bin/etcd --version >/dev/null && files/usr/bin/etcdctl version >/dev/null || return
+  fi
+  mv etcd-server_*.deb files/usr/bin/etcd-server.deb && cp "${record}" files/usr/bin/record
 }
 
 unpack_old_etcd() (
@@ -67,7 +75,10 @@ else
 fi
 
 "${root}/scripts/install_deps.sh" debian-archive-keyring >&2  # Ubuntu lacks the keys of Debian's suites.
-if [[ -x /usr/bin/etcd && $(/usr/bin/etcd --version) != "etcd Version: 3.4."* ]]; then
+if [[ -n ${architecture:-} ]]; then
+  install_from_suites "etcd 3.5 for ${architecture}" usr/bin "${folder}/3.5" "$@"
+  exit
+elif [[ -x /usr/bin/etcd && $(/usr/bin/etcd --version) != "etcd Version: 3.4."* ]]; then
   unpack_old_etcd
 else
   mkdir -p "${folder}/3.4"

@@ -98,7 +98,7 @@ AREAS = (
     Area("the command line", r"src/(programs/holdfast|common/(cmdline|settings)|tools/(verify|demo))/",
          "e2e.(verbs|lock|arguments|flag_convention|config|quota_.*cli|manual_reference|verify|demo)$ "
          "e2e.lock_shared", EVERYTHING),
-    Area("packaging", r"deploy/|scripts/(release/|make_release)|src/programs/launcher/",
+    Area("packaging", r"deploy/|Dockerfile|scripts/(release/|make_release)|src/programs/launcher/",
          "e2e.(deploy|release|chart|compose|image|tarball|package|secure_cluster)"),
     Area("the build", r"cmake/|CMake", "e2e.(library|embed|package)", EVERYTHING),
     Area("common code", r"src/common/",

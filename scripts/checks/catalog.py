@@ -54,7 +54,9 @@ PARTS: dict[str, tuple[str, ...]] = {
     "asan": ("./dev", "asan"),
     "tsan": ("./dev", "tsan"),
     "fuzz": ("./dev", "fuzz"),
-    "release": ("./dev", "release", "--test"),
+    "environment": ("scripts/test_environment.sh",),
+    "arm64": ("./dev", "test", "--arm64"),
+    "release": ("./dev", "release", "--arm64", "--test"),
 }
 
 

@@ -48,7 +48,9 @@ endif()
 # After a change of behaviour, write a file again with the flags of its longer test:
 #   holdfast-sim --regions --trace --seeds 20 > tests/sim/traces_regions.txt
 function(trace_test name file seeds program)
-  set(print_traces "\"$<TARGET_FILE:${program}>\" ${ARGN} --trace --seeds ${seeds}")
+  list(TRANSFORM CMAKE_CROSSCOMPILING_EMULATOR REPLACE ".+" "\"\\0\" " OUTPUT_VARIABLE emulator)
+  list(JOIN emulator "" emulator)
+  set(print_traces "${emulator}\"$<TARGET_FILE:${program}>\" ${ARGN} --trace --seeds ${seeds}")
   holdfast_command_test(sim.${name}
     COMMAND bash -o pipefail -c "${print_traces} 2>&1 | diff <(head -n ${seeds} tests/sim/${file}) -"
     NEEDS ${program})

@@ -119,8 +119,8 @@ class EmbedTest(harness.TestCase):
 
     def test_only_what_the_client_needs_is_looked_for(self) -> None:
         with open(os.path.join(REPOSITORY, "cmake", "HoldfastDependencies.cmake"), encoding="utf-8") as file:
-            text = file.read()
-        others = set(re.findall(r"find_package\((\w+)", text)) - GRPC_DEPENDENCIES
+            text = file.read().partition("HOLDFAST_CLIENT_ONLY")[2]
+        others = set(re.findall(r"(?:find_package|_holdfast_require)\((\w+)", text)) - GRPC_DEPENDENCIES
         self.assertIn("GTest", others)
         self.write("project/CMakeLists.txt", PLAIN.replace("@HOLDFAST@", self.lines_of_the_page()))
         part = self.configure(self.path("project"), others)
@@ -128,7 +128,7 @@ class EmbedTest(harness.TestCase):
         for built in (part, alone):
             with open(os.path.join(built, "CMakeCache.txt"), encoding="utf-8") as file:
                 cache = file.read()
-            for module in re.findall(r"pkg_check_modules\((\w+)", text):
+            for module in re.findall(r"pkg_\w+\((\w+)", text):
                 self.assertNotIn(module, cache)
         # Distributions allow no rpath to a system folder.
         with open(os.path.join(alone, "holdfast-client.pc"), encoding="utf-8") as file:
