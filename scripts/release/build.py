@@ -6,28 +6,15 @@ import hashlib
 import io
 import os
 import pathlib
-import platform
 import re
-import shlex
-import subprocess
 import tarfile
 import time
 
+from release.commands import ReleaseError, run
+from release.system import System
+
 CHECKOUT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = ("holdfast", "holdfast-bench", "holdfast-dynamodb", "holdfast-orders")
-
-
-class ReleaseError(Exception):
-    """The release cannot be made. The message says why."""
-
-
-def run(*words: str | pathlib.Path, cwd: pathlib.Path | None = None) -> str:
-    """Returns the standard output of a command that must succeed."""
-    done = subprocess.run(words, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        command = shlex.join(map(str, words))
-        raise ReleaseError(f"`{command}` exited with {done.returncode}:\n{done.stdout}{done.stderr}")
-    return done.stdout
 
 
 def sha256_of(path: pathlib.Path) -> str:
@@ -35,28 +22,39 @@ def sha256_of(path: pathlib.Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
+def read_cache(folder: pathlib.Path, name: str) -> str:
+    """Returns a variable of the CMake cache in a build folder, or an empty string."""
+    found = re.search(rf"^{name}:\w+=(.*)$", (folder / "CMakeCache.txt").read_text("utf-8"), re.M)
+    return found[1] if found else ""
+
+
 @dataclasses.dataclass(frozen=True)
 class Build:
     folder: pathlib.Path
+    system: System
     version: str
     commit: str
     seconds: int  # The time of the commit. Archives use it instead of the current time, so that they are repeatable.
 
     @classmethod
     def read(cls, folder: pathlib.Path) -> "Build":
-        found = {run(folder / program, "--version").partition(" ")[2].strip() for program in PROGRAMS}
+        if read_cache(folder, "HOLDFAST_ENVIRONMENT"):
+            raise ReleaseError(f"{folder} was built in a conda environment, but a release bundles Debian's libraries")
+        root = read_cache(folder, "HOLDFAST_SYSROOT")
+        system = System("arm64", pathlib.Path(root)) if root else System.native()
+        found = {system.run(folder / program, "--version").partition(" ")[2].strip() for program in PROGRAMS}
         if len(found) != 1:
             raise ReleaseError(f"the programs in {folder} are of different builds: {sorted(found)}")
         version, commit = re.findall(r"(\S+) \(commit (\S+)\)", found.pop())[0]
         seconds = os.environ.get("SOURCE_DATE_EPOCH") or (
             run("git", "log", "-1", "--format=%ct", cwd=CHECKOUT) if (CHECKOUT / ".git").exists()
             else (CHECKOUT / "CMakeLists.txt").stat().st_mtime)
-        return cls(folder.resolve(), version, commit, int(seconds))
+        return cls(folder.resolve(), system, version, commit, int(seconds))
 
     @property
     def name(self) -> str:
         """The name of the tarball's top folder, with which the names of the artifacts for this platform begin."""
-        return f"holdfast-{self.version}-linux-{platform.machine()}"
+        return f"holdfast-{self.version}-linux-{self.system.machine}"
 
     @property
     def timestamp(self) -> str:

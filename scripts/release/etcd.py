@@ -10,7 +10,9 @@ import tarfile
 import tomllib
 import zlib
 
-from release.build import CHECKOUT, ReleaseError, run, sha256_of
+from release.build import CHECKOUT, sha256_of
+from release.commands import ReleaseError, run
+from release.system import System
 
 MINOR = 5
 OLDEST_PATCH = 20
@@ -18,8 +20,6 @@ OLDEST_PATCH = 20
 NAME = f"holdfast-etcd-3.{MINOR}"
 RECORD = "scripts/release/etcd.toml"
 FAULTS = "src/service/replication/etcd/versions.cc"
-# scripts/install_etcd.sh leaves the package here, so a release contains the etcd that the tests have used.
-DOWNLOAD = CHECKOUT / f"build/etcd/3.{MINOR}/etcd-server.deb"
 CONDITIONS = {
     "kAlways": "This can affect every cluster.",
     "kSingleMember": "This can affect only a cluster of one machine.",
@@ -47,16 +47,13 @@ class Etcd:
         return self.package_version or self.version
 
 
-def architecture() -> str:
-    return run("dpkg", "--print-architecture").strip()
-
-
-def read_record() -> dict[str, str]:
+def read_record(architecture: str) -> tuple[str, str]:
+    """Returns the recorded version, and the SHA-256 of its build for the architecture, which may be empty."""
     try:
         record = tomllib.loads((CHECKOUT / RECORD).read_text("utf-8"))
-        return {key: record[key] for key in ("version", "architecture", "sha256")}
-    except (tomllib.TOMLDecodeError, KeyError) as error:
-        raise ReleaseError(f"{RECORD} needs a version, an architecture and a sha256: {error}") from error
+        return record["version"], record["sha256"].get(architecture, "")
+    except (tomllib.TOMLDecodeError, KeyError, AttributeError) as error:
+        raise ReleaseError(f"{RECORD} needs a version and a sha256 for each architecture: {error}") from error
 
 
 def find_faults(version: str) -> list[tuple[bool, str]]:
@@ -71,11 +68,11 @@ def find_faults(version: str) -> list[tuple[bool, str]]:
             if int(minor) == MINOR and int(first) <= patch < int(fixed)]
 
 
-def read_supported_version(program: pathlib.Path, origin: pathlib.Path) -> str:
+def read_supported_version(system: System, program: pathlib.Path, origin: pathlib.Path) -> str:
     try:
-        printed = re.match(r"etcd Version: (\S+)", run(program, "--version"))
+        printed = re.match(r"etcd Version: (\S+)", system.run(program, "--version"))
     except (ReleaseError, OSError) as error:
-        raise ReleaseError(f"{origin} is not an etcd that runs on this machine: {error}") from error
+        raise ReleaseError(f"{origin} is not an etcd that runs on {system.architecture}: {error}") from error
     if not printed:
         raise ReleaseError(f"{origin} is not etcd, because its --version does not print \"etcd Version\"")
     patch = re.fullmatch(rf"3\.{MINOR}\.(\d+)", printed[1])
@@ -87,7 +84,7 @@ def read_supported_version(program: pathlib.Path, origin: pathlib.Path) -> str:
     return printed[1]
 
 
-def read_package(package: pathlib.Path, scratch: pathlib.Path) -> Etcd:
+def read_package(system: System, package: pathlib.Path, scratch: pathlib.Path) -> Etcd:
     def field(name: str) -> str:
         return run("dpkg-deb", "--field", package, name).strip()
 
@@ -95,14 +92,15 @@ def read_package(package: pathlib.Path, scratch: pathlib.Path) -> Etcd:
         raise ReleaseError(f"{package} is the package {field('Package')}, and not etcd-server")
     run("dpkg-deb", "--extract", package, scratch)
     program = scratch / "usr/bin/etcd"
-    sha256, version, record = sha256_of(program), field("Version"), read_record()
-    if (version, field("Architecture")) == (record["version"], record["architecture"]) and sha256 != record["sha256"]:
+    sha256, version = sha256_of(program), field("Version")
+    recorded_version, recorded_sha256 = read_record(field("Architecture"))
+    if version == recorded_version and recorded_sha256 not in ("", sha256):
         raise ReleaseError(f"the etcd {version} in {package} has the SHA-256 {sha256}, but {RECORD} has "
-                           f"{record['sha256']}. Debian never changes a published package, so one of them is damaged.")
+                           f"{recorded_sha256}. Debian never changes a published package, so one of them is damaged.")
     # A package that Debian has only rebuilt names the version of its source in brackets.
     source, _, source_version = (field("Source") or "etcd-server").partition(" ")
     modules = re.findall(r"([^\s,]+) \(= (\S+)\)", field("Static-Built-Using") + " " + field("Built-Using"))
-    return Etcd(program, read_supported_version(program, package), sha256,
+    return Etcd(program, read_supported_version(system, program, package), sha256,
                 scratch / "usr/share/doc/etcd-server/copyright", version,
                 f"{source}={source_version.strip('()') or version}", tuple(sorted(set(modules))))
 
@@ -121,7 +119,7 @@ def unpack_program(path: pathlib.Path, program: pathlib.Path) -> None:
         raise ReleaseError(f"{path} is damaged, or is not a tarball: {error}") from error
 
 
-def read_program(path: pathlib.Path, scratch: pathlib.Path, is_tarball: bool) -> Etcd:
+def read_program(system: System, path: pathlib.Path, scratch: pathlib.Path, is_tarball: bool) -> Etcd:
     """The authors' tarball has no licence file, so it gets the same notice as a program that came alone."""
     program = scratch / "etcd"
     if is_tarball:
@@ -129,36 +127,39 @@ def read_program(path: pathlib.Path, scratch: pathlib.Path, is_tarball: bool) ->
     else:
         shutil.copyfile(path, program)
     program.chmod(0o755)
-    version = read_supported_version(program, path)
+    version = read_supported_version(system, program, path)
     # Go stores the text that `go version -m` prints in the program.
     modules = re.findall(rb"\ndep\t([!-~]+)\t(v[!-~]+)", program.read_bytes())
     return Etcd(program, version, sha256_of(program), None, "", f"etcd={version}",
                 tuple(sorted({(name.decode(), number.decode()) for name, number in modules})))
 
 
-def is_recorded(etcd: Etcd) -> bool:
-    return etcd.sha256 == read_record()["sha256"]
-
-
-def how_to_record(etcd: Etcd) -> str:
+def how_to_record(system: System, etcd: Etcd) -> str:
     return (f"To record it, put these lines into {RECORD}, run the tests, and commit:\n"
-            f'  version = "{etcd.full_version}"\n  architecture = "{architecture()}"\n  sha256 = "{etcd.sha256}"')
+            f'  version = "{etcd.full_version}"\n  sha256.{system.architecture} = "{etcd.sha256}"')
 
 
-def choose(choice: str | None, scratch: pathlib.Path) -> tuple[Etcd | None, list[str]]:
+def download(system: System, choice: str | None) -> pathlib.Path:
+    """Returns the package from which the tests take their etcd too, so that a release contains what they have used."""
+    subfolder = system.architecture if system.is_emulated else ""
+    run(CHECKOUT / "scripts/install_etcd.sh", *(f"--{option}" for option in (subfolder, choice) if option))
+    return CHECKOUT / "build/etcd" / subfolder / f"3.{MINOR}/etcd-server.deb"
+
+
+def choose(system: System, choice: str | None, scratch: pathlib.Path) -> tuple[Etcd | None, list[str]]:
     """Returns the etcd for the option --etcd, and the notices for whoever makes the release.
 
     Debian removes a build from sid and forky when it has a newer one. Without the option, that must not stop anybody
     who builds for themselves. They get another verified build, or no etcd if none is left, and a notice.
     """
     scratch.mkdir()
-    recorded = read_record()["version"]
+    recorded, recorded_sha256 = read_record(system.architecture)
     get_recorded = (f"Pass the package etcd-server {recorded} with --etcd FILE. Debian keeps its older packages at "
                     "https://snapshot.debian.org.")
     if choice in (None, "recorded", "newest"):
-        run(CHECKOUT / "scripts/install_etcd.sh", *([f"--{choice}"] if choice else []))
+        package = download(system, choice)
         try:
-            etcd = read_package(DOWNLOAD, scratch)
+            etcd = read_package(system, package, scratch)
         except UnsupportedEtcd as error:
             if choice:
                 raise ReleaseError(f"{error}. {get_recorded}") from error
@@ -168,15 +169,16 @@ def choose(choice: str | None, scratch: pathlib.Path) -> tuple[Etcd | None, list
         path = pathlib.Path(str(choice))
         with path.open("rb") as file:
             magic = file.read(8)
-        etcd = (read_package(path, scratch) if magic == b"!<arch>\n" else
-                read_program(path, scratch, is_tarball=magic.startswith(b"\x1f\x8b")))
+        etcd = (read_package(system, path, scratch) if magic == b"!<arch>\n" else
+                read_program(system, path, scratch, is_tarball=magic.startswith(b"\x1f\x8b")))
 
     notices = [f"etcd {etcd.version} has a known bug: {text}" for _, text in find_faults(etcd.version)]
-    if is_recorded(etcd):
+    if etcd.sha256 == recorded_sha256:
         return etcd, [f"The files contain the recorded etcd {recorded}.", *notices]
     if choice == "recorded":
         raise ReleaseError(f"Debian's suites have etcd {etcd.full_version}, but not the recorded build of {recorded}. "
                            f"{get_recorded} Or accept the other one with --etcd newest.")
-    difference = f"etcd {etcd.full_version}, which is not the recorded build of {recorded}. {how_to_record(etcd)}"
+    difference = (f"etcd {etcd.full_version}, which is not the recorded build of {recorded}. "
+                  + how_to_record(system, etcd))
     return etcd, [*notices, f"As you asked, the files contain {difference}" if choice else
                   f"Do not publish these files, because they contain {difference}"]

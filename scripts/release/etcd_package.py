@@ -11,9 +11,11 @@ import pathlib
 import shutil
 import textwrap
 
-from release import tarball, third_party
-from release.build import Build, run
-from release.etcd import NAME, Etcd, architecture
+from release import third_party
+from release.build import Build
+from release.commands import run
+from release.etcd import NAME, Etcd
+from release.system import System
 
 PACKAGE = "holdfast-etcd"
 MAINTAINER = "The Holdfast maintainers <maintainers@holdfast.invalid>"
@@ -28,14 +30,14 @@ LINTIAN_OVERRIDES = f"""# The program is etcd's own build, which only holdfast r
 """
 
 
-def make_control(etcd: Etcd, version: str, kibibytes: int) -> str:
-    libraries = tarball.find_libraries([etcd.program])
-    packages = sorted(third_party.owners_of(libraries)) if libraries else []
+def make_control(system: System, etcd: Etcd, version: str, kibibytes: int) -> str:
+    libraries = system.find_libraries([etcd.program])
+    packages = sorted(third_party.owners_of(system, libraries)) if libraries else []
     sources = [tuple(etcd.source.split("=")), *etcd.modules] if etcd.package_version else []
     fields = {
         "Package": PACKAGE,
         "Version": version,
-        "Architecture": architecture(),
+        "Architecture": system.architecture,
         "Maintainer": MAINTAINER,
         "Installed-Size": str(kibibytes),
         "Depends": ", ".join(f"{one.name} (>= {one.version.partition('-')[0]})" for one in packages),
@@ -71,7 +73,7 @@ def write(build: Build, etcd: Etcd, root: pathlib.Path, output: pathlib.Path) ->
         f"{hashlib.md5(path.read_bytes(), usedforsecurity=False).hexdigest()}  {path.relative_to(root)}\n"
         for path in files), "utf-8")
     kibibytes = sum(path.stat().st_size // 1024 + 1 for path in files)
-    (root / "DEBIAN/control").write_text(make_control(etcd, version, kibibytes), "utf-8")
+    (root / "DEBIAN/control").write_text(make_control(build.system, etcd, version, kibibytes), "utf-8")
     for path in (root, *root.rglob("*")):
         path.chmod(0o755 if path.is_dir() or path == program else 0o644)
     run("env", f"SOURCE_DATE_EPOCH={build.seconds}", "dpkg-deb", "--root-owner-group", "-Zgzip", "-z6", "--build", root,

@@ -5,23 +5,14 @@ import re
 import shutil
 
 from release import third_party
-from release.build import CHECKOUT, PROGRAMS, Build, ReleaseError, compress, run
+from release.build import CHECKOUT, PROGRAMS, Build, compress
+from release.commands import run
 from release.etcd import NAME as ETCD_NAME, Etcd
 
 COMPONENTS = ("server", "dynamodb", "orders", "proto", "manual")
 SERVICE_FILES = ("holdfast.service", "holdfast.toml", "agent/holdfast-agent.service", "agent/holdfast-agent.socket",
                  "agent/holdfast-agent.default", "orders/*", "dynamodb/*")
 LICENCES = "share/doc/holdfast/licenses"
-
-
-def find_libraries(programs: list[pathlib.Path]) -> set[pathlib.Path]:
-    """Returns every shared library that the programs load, including the C library and the dynamic loader."""
-    # ldd fails for a static program, such as the etcd that its authors publish.
-    dynamic = [path for path in programs if "dynamically linked" in run("file", "--brief", path)]
-    listing = run("env", "-u", "LD_LIBRARY_PATH", "-u", "LD_PRELOAD", "ldd", *dynamic) if dynamic else ""
-    if "not found" in listing:
-        raise ReleaseError(f"a library is missing:\n{listing}")
-    return {pathlib.Path(path) for path in re.findall(r"\s(/\S+) \(0x", listing)}
 
 
 def find_programs(root: pathlib.Path) -> list[pathlib.Path]:
@@ -31,20 +22,21 @@ def find_programs(root: pathlib.Path) -> list[pathlib.Path]:
 def bundle_programs(build: Build, root: pathlib.Path) -> set[pathlib.Path]:
     """Replaces the programs with launchers, and bundles their libraries. Returns those that are Debian's."""
     bundle = root / "lib/holdfast"
-    libraries = find_libraries(find_programs(root))
+    libraries = build.system.find_libraries(find_programs(root))
     loader, = (path for path in libraries if path.name.startswith("ld-linux"))
     for folder in ("programs", "loaders"):
         (bundle / folder).mkdir(parents=True)
     for path in find_programs(root):
         path.rename(bundle / "programs" / path.name)
         (bundle / "loaders" / path.name).symlink_to(f"../{loader.name}")
-        run("strip", "-o", path, build.folder / "holdfast-launcher")
+        run(build.system.strip, "-o", path, build.folder / "holdfast-launcher")
     runtime = {path.name: path for path in (build.folder / "runtime").iterdir()}
     libraries = {path for path in libraries if path.name not in runtime}
     for path in (*libraries, *runtime.values()):
         shutil.copy(path, bundle / path.name)
     # iconv loads these modules for the encodings of `holdfast-orders import`. Their cache has absolute paths.
-    shutil.copytree(loader.resolve().parent / "gconv", bundle / "gconv", ignore=shutil.ignore_patterns("*.cache"))
+    modules = build.system.path(f"/usr/lib/{build.system.machine}-linux-gnu/gconv")
+    shutil.copytree(modules, bundle / "gconv", ignore=shutil.ignore_patterns("*.cache"))
     return libraries
 
 
@@ -66,11 +58,14 @@ def assemble(build: Build, etcd: Etcd | None, root: pathlib.Path) -> set[third_p
     if etcd:
         (root / "libexec").mkdir()
         shutil.copy(etcd.program, root / "libexec" / ETCD_NAME)
-    packages = third_party.owners_of(bundle_programs(build, root))
+    packages = third_party.owners_of(build.system, bundle_programs(build, root))
     packages |= {third_party.gcc_runtime(build), *third_party.compiled_in(build, packages)}
     third_party.add_licences(root / LICENCES, packages)
     if etcd:
-        run(root / "libexec" / ETCD_NAME, "--version")  # It must also run with the bundled loader.
+        # It must also run with the bundled libraries. The emulator could not follow the launcher to the loader.
+        bundle = root / "lib/holdfast"
+        build.system.run(bundle / "loaders" / ETCD_NAME, "--library-path", bundle, bundle / "programs" / ETCD_NAME,
+                         "--version")
         third_party.add_etcd_licence(root / LICENCES, etcd)
     shutil.copy(CHECKOUT / "deploy/debian/copyright", root / "share/doc/holdfast")
     return packages

@@ -9,8 +9,10 @@ import urllib.parse
 import uuid
 from collections.abc import Iterable
 
-from release.build import CHECKOUT, Build, ReleaseError, run
-from release.etcd import NAME, Etcd, architecture
+from release.build import CHECKOUT, Build, read_cache
+from release.commands import ReleaseError
+from release.etcd import NAME, Etcd
+from release.system import System
 
 # esbuild is a dependency of the console too, but none of its code is in the bundle.
 CONSOLE_LIBRARIES = ("@noble/hashes", "preact", "uplot")
@@ -44,31 +46,31 @@ class Package:
     licence: pathlib.Path
 
 
-def debian_package(name: str) -> Package:
+def debian_package(system: System, name: str) -> Package:
     fields = "${Package} ${Version} ${Architecture} ${source:Package} ${source:Version}"
-    name, version, architecture, source, source_version = run("dpkg-query", "-W", "-f", fields, name).split()
+    name, version, architecture, source, source_version = system.query("-W", "-f", fields, name).split()
     quote = urllib.parse.quote
     purl = (f"pkg:deb/debian/{quote(name)}@{quote(version)}?arch={architecture}&distro=debian-12"
             f"&upstream={quote(f'{source}@{source_version}')}")
-    return Package(name, version, purl, f"{source}={source_version}", pathlib.Path("/usr/share/doc", name, "copyright"))
+    return Package(name, version, purl, f"{source}={source_version}", system.path(f"/usr/share/doc/{name}/copyright"))
 
 
 def gcc_runtime(build: Build) -> Package:
     """Returns the compiler's libstdc++ and libgcc_s. Debian's older version of them has the same licence."""
-    compiler, = re.findall(r"^HOLDFAST_GXX:\w+=(.+)$", (build.folder / "CMakeCache.txt").read_text("utf-8"), re.M)
-    version = run(compiler, "-dumpfullversion").strip()
-    return Package("gcc", version, f"pkg:generic/gcc@{version}", f"gcc={version}", debian_package("libstdc++6").licence)
+    version = read_cache(build.folder, "HOLDFAST_GCC_VERSION")
+    licence = debian_package(build.system, "libstdc++6").licence
+    return Package("gcc", version, f"pkg:generic/gcc@{version}", f"gcc={version}", licence)
 
 
-def owners_of(libraries: Iterable[pathlib.Path]) -> set[Package]:
+def owners_of(system: System, libraries: Iterable[pathlib.Path]) -> set[Package]:
     """Returns the Debian packages that installed these shared libraries."""
     # /lib is a link to /usr/lib, and dpkg knows each file by only one of its two paths.
-    rows = (line.partition(": ") for line in run("dpkg-query", "--search", "*.so.*").splitlines())
+    rows = (line.partition(": ") for line in system.query("--search", "*.so.*").splitlines())
     owners = {path.removeprefix("/usr"): package for package, _, path in rows}
     paths = {str(path.resolve()).removeprefix("/usr") for path in libraries}
     if unknown := paths - owners.keys():
         raise ReleaseError(f"no Debian package has installed {sorted(unknown)}")
-    return {debian_package(name) for name in {owners[path] for path in paths}}
+    return {debian_package(system, name) for name in {owners[path] for path in paths}}
 
 
 def compiled_in(build: Build, bundled: set[Package]) -> set[Package]:
@@ -76,10 +78,10 @@ def compiled_in(build: Build, bundled: set[Package]) -> set[Package]:
     groups = re.findall(r"^# (?:server|stores):.*\n((?:.+\n)+)", (CHECKOUT / "scripts/packages.txt").read_text(), re.M)
     sources = {package.source for package in bundled}
     # Of the alternatives in a line, only one is installed.
-    installed = run("dpkg-query", "-W", "-f", "${db:Status-Status} ${Package}\n").splitlines()
+    installed = build.system.query("-W", "-f", "${db:Status-Status} ${Package}\n").splitlines()
     names = [next((name for name in choices if f"installed {name}" in installed), choices[0])
              for choices in (line.split(" | ") for line in "".join(groups).splitlines())]
-    headers = [debian_package(name) for name in names if name.endswith("-dev")]
+    headers = [debian_package(build.system, name) for name in names if name.endswith("-dev")]
     packages = {package for package in headers if package.source not in sources}
     for name in CONSOLE_LIBRARIES:
         folder = build.folder / "console/node_modules" / name
@@ -119,11 +121,11 @@ def make_component(name: str, version: str, purl: str) -> dict[str, object]:
     return {"type": "library", "bom-ref": purl, "name": name, "version": version, "purl": purl}
 
 
-def etcd_components(etcd: Etcd) -> list[dict[str, object]]:
+def etcd_components(etcd: Etcd, architecture: str) -> list[dict[str, object]]:
     """Returns the SBOM's entry for etcd, followed by those for what was compiled into it."""
     quote = urllib.parse.quote
     if etcd.package_version:
-        purl = (f"pkg:deb/debian/etcd-server@{quote(etcd.package_version)}?arch={architecture()}"
+        purl = (f"pkg:deb/debian/etcd-server@{quote(etcd.package_version)}?arch={architecture}"
                 f"&upstream={quote(etcd.source.replace('=', '@'))}")
         module_purl = "pkg:deb/debian/{}@{}?arch=source"
     else:
@@ -141,7 +143,7 @@ def make_sbom(build: Build, kind: str, packages: set[Package], etcd: Etcd | None
     components = [make_component(package.name, package.version, package.purl) for package in sorted(packages)]
     depends_on: dict[object, list[object]] = {"holdfast": [one["purl"] for one in components]}
     if etcd:
-        program, *modules = etcd_components(etcd)
+        program, *modules = etcd_components(etcd, build.system.architecture)
         components += [program, *modules]
         depends_on["holdfast"].append(program["purl"])
         depends_on[program["purl"]] = [one["purl"] for one in modules]

@@ -11,6 +11,7 @@ PLACES = {
     "deploy/kubernetes/kustomization.yaml": r"name: holdfast\n +newTag: (\S+)",
     "deploy/agent/*.yaml": r"image: holdfast:?(\S*)",
     "deploy/docker/*.yaml": r"image: holdfast(?!-):?(\S*)",
+    "Dockerfile": r"--tag holdfast:(\S+)",
     "clients/go/doc.go": r'^const Version = "(\S+)"',
     "clients/python/pyproject.toml": r'^version = "(\S+)"',
     "clients/python/src/holdfast/__init__.py": r'^__version__ = "(\S+)"',

@@ -10,7 +10,7 @@ import unittest
 import uuid
 
 from lib import harness
-from lib.release import VERSION, module_folder, only, output_of
+from lib.release import MACHINE, VERSION, module_folder, only, output_of
 
 GATEWAY = "10.77.0.1"
 
@@ -43,7 +43,7 @@ class Image:
 
     def __init__(self, release):
         require_root()
-        self.archive = only(release, "*.oci.tar")
+        self.archive = only(release, f"*-{MACHINE}.oci.tar")
         folder = module_folder()
         output_of("tar", "-xf", self.archive, "-C", folder)
         output_of("umoci", "raw", "unpack", "--image", f"{folder}:{VERSION}", folder / "root")

@@ -17,6 +17,7 @@ from lib import harness
 CHECKOUT = pathlib.Path(harness.REPOSITORY)
 VERSION = re.search(r"project\(holdfast VERSION (\S+)", (CHECKOUT / "CMakeLists.txt").read_text("utf-8"))[1]
 PROGRAMS = ("holdfast", "holdfast-bench", "holdfast-dynamodb", "holdfast-orders")
+MACHINE = os.uname().machine  # A release can also have the files of another one.
 ETCD = "holdfast-etcd-3.5"
 ETCD_RECORD = tomllib.loads((CHECKOUT / "scripts/release/etcd.toml").read_text("utf-8"))
 
@@ -70,7 +71,7 @@ def check_etcd(case, program, printed, version):
     case.assertRegex(printed, r"^etcd Version: 3\.5\.([2-9]\d|\d{3})\n")
     case.assertIn(printed.split()[2], version)
     if version == ETCD_RECORD["version"]:
-        case.assertEqual(sha256_of(program), ETCD_RECORD["sha256"])
+        case.assertIn(sha256_of(program), ETCD_RECORD["sha256"].values())
     else:
         print(f"This release has etcd {version}, and not the recorded {ETCD_RECORD['version']}.")
     if "HOLDFAST_RELEASE" not in os.environ:

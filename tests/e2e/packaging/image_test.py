@@ -8,8 +8,9 @@ import shlex
 import shutil
 
 from lib import containers, harness, release
-from lib.release import CHECKOUT, ETCD, PROGRAMS, VERSION, only, output_of
+from lib.release import CHECKOUT, ETCD, MACHINE, PROGRAMS, VERSION, only, output_of
 
+SBOM = f"*-{MACHINE}.oci.cdx.json"
 RELEASE = IMAGE = None
 
 
@@ -28,10 +29,24 @@ class Archive(harness.TestCase):
                           output_of(harness.BINARY, "--version"))
 
     def test_the_sbom_lists_what_the_image_adds(self):
-        sbom = json.loads(only(RELEASE, "*.oci.cdx.json").read_text())
+        sbom = json.loads(only(RELEASE, SBOM).read_text())
         self.assertLessEqual({"busybox-static", "ca-certificates", "libc6", "tzdata"},
                              {one["name"] for one in sbom["components"]})
         self.assertTrue((IMAGE.root / "usr/share/doc/holdfast/licenses/busybox.txt").is_file())
+
+    def test_the_dockerfile_has_the_same_settings(self):
+        stage = (CHECKOUT / "Dockerfile").read_text("utf-8").partition("\nFROM scratch\n")[2]
+        lines = [line.split(" ", 1) for line in stage.splitlines()]
+        found = dict(lines)
+        options, _, check = found["HEALTHCHECK"].partition(" CMD ")
+        times = {name.title().replace("-", ""): int(seconds) * 10**9
+                 for name, seconds in re.findall(r"--([a-z-]+)=(\d+)s", options)}
+        expected = {name: value for name, value in IMAGE.config.items() if name not in ("Labels", "WorkingDir")}
+        self.assertEqual(expected, {
+            "User": found["USER"], "Env": [value for word, value in lines if word == "ENV"],
+            "Entrypoint": json.loads(found["ENTRYPOINT"]), "Cmd": json.loads(found["CMD"]),
+            "Volumes": {found["VOLUME"]: {}}, "ExposedPorts": {f"{port}/tcp": {} for port in found["EXPOSE"].split()},
+            "StopSignal": found["STOPSIGNAL"], "Healthcheck": {"Test": ["CMD", *json.loads(check)], **times}})
 
     def test_it_has_no_privileged_files_and_only_public_roots(self):
         self.assertEqual(output_of("find", IMAGE.root, "-type", "f", "-perm", "/6022"), "")
@@ -73,7 +88,7 @@ class Running(harness.TestCase):
     def test_etcd_runs_and_is_the_recorded_one(self):
         container = self.container([f"/usr/libexec/{ETCD}", "--version"])
         self.assertEqual(container.finish(), 0, container.logged())
-        release.check_bundled_etcd(self, IMAGE.root / "usr", container.logged(), only(RELEASE, "*.oci.cdx.json"))
+        release.check_bundled_etcd(self, IMAGE.root / "usr", container.logged(), only(RELEASE, SBOM))
 
     def test_the_compose_file(self):
         document, = release.yaml_documents((CHECKOUT / "deploy/docker/compose.yaml").read_text("utf-8"))

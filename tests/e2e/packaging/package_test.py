@@ -31,17 +31,18 @@ def settings_of(unit):
     return dict(line.split("=", 1) for line in lines)
 
 
+ARCHITECTURE = release.output_of("dpkg", "--print-architecture").strip()
 PACKAGE = None
 STORES = ("holdfast-dynamodb", "holdfast-orders")
 
 
 def setUpModule():
     global PACKAGE
-    PACKAGE = str(release.only(release.files("debian", "etcd"), "holdfast_*.deb"))
+    PACKAGE = str(release.only(release.files("debian", "etcd"), f"holdfast_*_{ARCHITECTURE}.deb"))
 
 
 def package_of(name):
-    package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), f"{name}_*.deb"))
+    package, = glob.glob(os.path.join(os.path.dirname(PACKAGE), f"{name}_*_{ARCHITECTURE}.deb"))
     return package
 
 

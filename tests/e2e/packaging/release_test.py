@@ -52,7 +52,8 @@ class Versions(harness.TestCase):
         copy = pathlib.Path(self.folder)
         for name in ("clients", "deploy", "scripts"):
             shutil.copytree(CHECKOUT / name, copy / name, ignore=shutil.ignore_patterns("node_modules"))
-        shutil.copy(CHECKOUT / "CMakeLists.txt", copy)
+        for name in ("CMakeLists.txt", "Dockerfile"):
+            shutil.copy(CHECKOUT / name, copy)
         (copy / "README.md").write_text("Run holdfast:0.0.9.")
         for name, old, new in (("clients/go/doc.go", VERSION, "0.0.9"),
                                ("deploy/agent/sidecar.yaml", ":" + VERSION, "")):
@@ -104,15 +105,15 @@ class ChoiceOfEtcd(harness.TestCase):
         self.copy, self.mirror, tools = (pathlib.Path(self.path(name)) for name in ("copy", "mirror", "tools"))
         for name in ("clients", "deploy", "scripts", "src/service/replication/etcd"):
             shutil.copytree(CHECKOUT / name, self.copy / name, ignore=shutil.ignore_patterns("node_modules", ".*"))
-        for name in ("CMakeLists.txt", "CHANGELOG.md"):
+        for name in ("CMakeLists.txt", "CHANGELOG.md", "Dockerfile"):
             shutil.copy(CHECKOUT / name, self.copy)
         for name in ("apt-get", "apt-cache"):
             self.write_program(tools / name, FAKE_APT)
         self.env = os.environ | {"PATH": f"{tools}:{os.environ['PATH']}", "HOLDFAST_DEBIAN_MIRROR": str(self.mirror)}
         self.architecture = output_of("dpkg", "--print-architecture").strip()
         self.record = self.copy / "scripts/release/etcd.toml"
-        self.record.write_text(f'version = "3.5.30-2"\narchitecture = "{self.architecture}"\n'
-                               f'sha256 = "{sha256_of(self.make_etcd("3.5.30-2"))}"\n')
+        self.record.write_text('version = "3.5.30-2"\n'
+                               f'sha256.{self.architecture} = "{sha256_of(self.make_etcd("3.5.30-2"))}"\n')
 
     def write_program(self, path, text):
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -166,7 +167,7 @@ class ChoiceOfEtcd(harness.TestCase):
         self.publish(sid="3.6.12-1", forky="3.5.31-9", trixie="3.5.31-10")
         printed = self.expect([], 0, "3.5.31-10", "Do not publish these files, because they contain etcd 3.5.31-10")
         self.expect(["--etcd", "recorded"], 1, None, "accept the other one with --etcd newest")
-        self.record.write_text("\n".join(re.findall(r"^  \w+ = .*", printed, re.M)))
+        self.record.write_text("\n".join(re.findall(r"^  \S+ = .*", printed, re.M)))
         self.expect(["--etcd", "recorded"], 0, "3.5.31-10", "the recorded etcd 3.5.31-10")
 
     def test_without_a_supported_build_the_files_have_no_etcd(self):
@@ -197,7 +198,7 @@ class ChoiceOfEtcd(harness.TestCase):
         for version in ("3.5.19", "3.4.46", "3.6.20"):
             self.expect(["--etcd", self.make_etcd(version)], 1, None, f"is etcd {version}, but a release needs")
         self.expect(["--etcd", "/bin/true"], 1, None, "is not etcd")
-        self.expect(["--etcd", self.record], 1, None, "is not an etcd that runs on this machine")
+        self.expect(["--etcd", self.record], 1, None, "is not an etcd that runs on " + self.architecture)
         self.expect(["--etcd", self.path("missing")], 1, None, "No such file")
 
     def make_tarball(self, version, programs=("etcdctl", "etcd", "etcdutl")):

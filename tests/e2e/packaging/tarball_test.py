@@ -12,7 +12,7 @@ import threading
 import time
 
 from lib import containers, harness, release
-from lib.release import CHECKOUT, ETCD, PROGRAMS, VERSION, only, output_of
+from lib.release import CHECKOUT, ETCD, MACHINE, PROGRAMS, VERSION, only, output_of
 from manual import run_page
 
 RELEASE = INSTALLED = ROOT = pathlib.Path()
@@ -64,7 +64,7 @@ class MinimalSystem(harness.TestCase):
         container = containers.Container(self, ROOT, [f"/opt/holdfast/libexec/{ETCD}", "--version"], env=[],
                                          mounts={"/opt/holdfast": (home, "ro")})
         self.assertEqual(container.finish(), 0, container.logged())
-        release.check_bundled_etcd(self, home, container.logged(), only(RELEASE, f"*-{os.uname().machine}.cdx.json"))
+        release.check_bundled_etcd(self, home, container.logged(), only(RELEASE, f"*-{MACHINE}.cdx.json"))
 
     def three_hosts(self):
         """Returns their names, their home folders, and a function that prepares a command on one of them."""
@@ -279,7 +279,7 @@ class Contents(harness.TestCase):
                          set(PROGRAMS) - {"holdfast-bench"})
 
     def test_the_sbom_and_the_licences_cover_every_library(self):
-        sbom = json.loads(only(RELEASE, f"*-{os.uname().machine}.cdx.json").read_text())
+        sbom = json.loads(only(RELEASE, f"*-{MACHINE}.cdx.json").read_text())
         self.assertEqual((sbom["bomFormat"], sbom["metadata"]["component"]["version"]), ("CycloneDX", VERSION))
         packages = {one["name"]: one for one in sbom["components"] if one["type"] == "library"}
         self.assertLessEqual({"libboost1.81-dev", "libcli11-dev", "nlohmann-json3-dev", "preact", "uplot"},
@@ -302,7 +302,7 @@ class InstallScript(harness.TestCase):
         self.prefix = pathlib.Path(self.path("a prefix: $HOME's"))
         self.source = pathlib.Path(self.path("source"))
         self.source.mkdir()
-        self.tarball = pathlib.Path(shutil.copy(only(RELEASE, "holdfast-*-linux-*.tar.gz"), self.source))
+        self.tarball = pathlib.Path(shutil.copy(only(RELEASE, f"*-linux-{MACHINE}.tar.gz"), self.source))
         self.sums = pathlib.Path(shutil.copy(RELEASE / "SHA256SUMS", self.source))
 
     def install(self, *words):
