@@ -77,7 +77,7 @@ client::Reply DecodeFleetReply(const client::Request& request, std::string_view 
   const Duration ttl = DurationField(body, "ttl");
   const Duration remaining = DurationField(body, "remaining");
   v1::Cause wire_cause = v1::CAUSE_UNSPECIFIED;
-  v1::Cause_Parse(StringField(body, "cause"), &wire_cause);
+  std::ignore = v1::Cause_Parse(StringField(body, "cause"), &wire_cause);
   const auto cause = static_cast<client::Cause>(wire_cause);
   if (std::holds_alternative<client::AcquireRequest>(request)) {
     client::AcquireResult result;

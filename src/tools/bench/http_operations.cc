@@ -62,7 +62,7 @@ bool BodyHas(std::string_view body, std::string_view text) {
 
 v1::Cause ReadCause(std::string_view body) {
   v1::Cause cause = v1::CAUSE_UNSPECIFIED;
-  v1::Cause_Parse(std::string(StringAfter(body, R"("cause":")")), &cause);
+  std::ignore = v1::Cause_Parse(std::string(StringAfter(body, R"("cause":")")), &cause);
   return cause;
 }
 
@@ -106,7 +106,7 @@ bool ReadResultBody(HttpRoute route, std::string_view body, v1::OperationResult&
 
 void ReadProblemBody(std::string_view body, v1::Problem& problem) {
   v1::Problem::Code code = v1::Problem::INTERNAL;
-  v1::Problem::Code_Parse(std::string(StringAfter(body, R"("reason":")")), &code);
+  std::ignore = v1::Problem::Code_Parse(std::string(StringAfter(body, R"("reason":")")), &code);
   problem.set_code(code);
   problem.set_message(fmt::format("unexpected response: {}", body));
   const std::string retry_after(StringAfter(body, R"("retry_after":")"));

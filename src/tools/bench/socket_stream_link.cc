@@ -42,7 +42,7 @@ class SocketStreamLink final : public Link, private LoopSocket {
         operation.set_tag(outbox_.front());
         owner_.FillOperation(outbox_.front(), operation);
       }
-      operations_.SerializeToString(&message_);
+      std::ignore = operations_.SerializeToString(&message_);
       wire_->Send(message_, out());
     }
     Write();
