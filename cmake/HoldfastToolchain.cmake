@@ -37,6 +37,13 @@ if(NOT CMAKE_CROSSCOMPILING)
   endif()
 endif()
 
+# A CMake from conda would find the libraries that it brings for itself, and mix their headers with the system's.
+cmake_path(SET cmake_prefix NORMALIZE "${CMAKE_ROOT}/../..")
+if(EXISTS "${cmake_prefix}/conda-meta" AND NOT EXISTS "${cmake_prefix}/bin/grpc_cpp_plugin")
+  string(REGEX REPLACE "/$" "" cmake_prefix "${cmake_prefix}")
+  list(APPEND CMAKE_SYSTEM_IGNORE_PREFIX_PATH "${cmake_prefix}")
+endif()
+
 # A fused multiply-add rounds differently, so the simulators would take other paths on arm64 than on x86-64.
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   add_compile_options(-ffp-contract=off)

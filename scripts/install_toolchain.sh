@@ -20,7 +20,7 @@ fi
 
 apt-get update
 DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends binutils ca-certificates git libc6-dev
-# CMake and Node.js have a prefix of their own, because CMake would find the libraries that they bring.
+# CMake and Node.js have a prefix of their own, because GCC would search the headers that they bring.
 create=(micromamba create --yes --quiet --override-channels --channel conda-forge --prefix)
 "${create[@]}" "${prefix}/gcc" "gxx_impl_${platform}=16"
 "${create[@]}" "${prefix}/tools" cmake=4.4 nodejs=26
