@@ -2,14 +2,14 @@
 # clang with GCC's standard library, because no GCC 16 for arm64 is packaged that runs on Debian 12.
 
 cmake_path(SET system NORMALIZE "${CMAKE_CURRENT_LIST_DIR}/../build/arm64-system")
+set(CMAKE_SYSROOT "${system}/root")
 file(GLOB gcc_folder "${system}/gcc/lib/gcc/aarch64-conda-linux-gnu/*")
-if(NOT gcc_folder OR NOT EXISTS "${system}/root/installed")
+if(NOT gcc_folder OR NOT EXISTS "${CMAKE_SYSROOT}/installed")
   message(FATAL_ERROR "Run scripts/install_arm64_system.sh first.")
 endif()
 
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_SYSROOT "${system}/root")
 set(CMAKE_CXX_COMPILER clang++-22)
 set(CMAKE_CXX_COMPILER_TARGET aarch64-linux-gnu)
 set(CMAKE_CXX_FLAGS_INIT "\"--gcc-install-dir=${gcc_folder}\"")

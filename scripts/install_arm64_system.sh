@@ -7,6 +7,7 @@
 set -euo pipefail
 scripts=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 folder=$(dirname "${scripts}")/build/arm64-system
+root=${folder}/root
 architecture=arm64
 # shellcheck source=scripts/debian_suites.sh
 source "${scripts}/debian_suites.sh"
@@ -28,11 +29,11 @@ list_packages() {
 # unpack PACKAGE: also enters it into the root's own dpkg database, from which a release takes its licences and its
 # dependencies. dpkg itself would run the package's scripts. The paths are this machine's, as dpkg-shlibdeps needs them.
 unpack() {
-  local database=${folder}/root/var/lib/dpkg name part
+  local database=${root}/var/lib/dpkg name part
   name=$(dpkg-deb --field "$1" Package)
   mkdir -p "${database}/info"
-  dpkg-deb --vextract "$1" "${folder}/root" | while read -r path; do
-    [[ ${path} == */ ]] || echo "${folder}/root${path#.}"
+  dpkg-deb --vextract "$1" "${root}" | while read -r path; do
+    [[ ${path} == */ ]] || echo "${root}${path#.}"
   done >"${database}/info/${name}.list"
   for part in shlibs symbols; do
     dpkg-deb --info "$1" "${part}" >"${database}/info/${name}.${part}" 2>/dev/null ||
@@ -43,18 +44,18 @@ unpack() {
 
 make_root() {
   local package link
-  rm -rf "${folder}/root"
+  rm -rf "${root}"
   for package in cache/archives/*.deb; do
     unpack "${package}"
   done
-  find "${folder}/root" -type l -lname '/*' | while read -r link; do
-    ln -sfnr "${folder}/root$(readlink "${link}")" "${link}"
+  find "${root}" -type l -lname '/*' | while read -r link; do
+    ln -sfnr "${root}$(readlink "${link}")" "${link}"
   done
   # Under the emulator, the programs load these libraries from the root, and Debian's are too old.
-  cp --remove-destination "${folder}/gcc/lib/libstdc++.so.6" "${folder}/root/usr/lib/aarch64-linux-gnu"
-  cp --remove-destination "${folder}/gcc/lib/libgcc_s.so.1" "${folder}/root/lib/aarch64-linux-gnu"
+  cp --remove-destination "${folder}/gcc/lib/libstdc++.so.6" "${root}/usr/lib/aarch64-linux-gnu"
+  cp --remove-destination "${folder}/gcc/lib/libgcc_s.so.1" "${root}/lib/aarch64-linux-gnu"
   # Abseil asks the linker for this library, and only the package of Debian's own compiler has the link.
-  ln -s libatomic.so.1 "${folder}/root/usr/lib/aarch64-linux-gnu/libatomic.so"
+  ln -s libatomic.so.1 "${root}/usr/lib/aarch64-linux-gnu/libatomic.so"
 }
 
 "${scripts}/install_conda_tools.sh" "${folder}/gcc"
@@ -68,10 +69,10 @@ mapfile -t packages < <(list_packages)
 install=(apt-get install --yes --no-install-recommends "${packages[@]}")
 # The location counts too, because the database has absolute paths.
 wanted=$(echo "${folder}" && cat "${folder}/gcc/installed" && suite_apt "${install[@]}" --simulate | grep '^Inst' | sort)
-if [[ ! -f ${folder}/root/installed || $(<"${folder}/root/installed") != "${wanted}" ]]; then
+if [[ ! -f ${root}/installed || $(<"${root}/installed") != "${wanted}" ]]; then
   echo "unpacking $(grep -c '^Inst' <<<"${wanted}") Debian packages for arm64"
   suite_apt "${install[@]}" --download-only
   make_root
   suite_apt apt-get clean
-  echo "${wanted}" >"${folder}/root/installed"
+  echo "${wanted}" >"${root}/installed"
 fi

@@ -427,7 +427,7 @@ void AddImportCommand(cli::CommandLine& line) {
             "Add the quantities as a delivery, instead of setting the stock")
       .Flag("--dry-run", flags->dry_run, "Change nothing, and show what would change")
       .Text("--batch", flags->file.batch,
-            "Name of this delivery or count, by which an edited file is recognized")
+            "Name of this delivery or count, by which an edited copy is recognized")
       .Flag("--correct", flags->file.correct,
             "Book the added rows and changed quantities of the delivery that --batch names")
       .Text("--as-of", flags->as_of,
