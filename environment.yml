@@ -1,4 +1,5 @@
-# The compilers, libraries and tools with which `./dev try` and `./dev test` run on any Linux, without root:
+# The compilers, libraries and tools with which `./dev try` and `./dev test` run without root, on any Linux with
+# glibc 2.34 or later:
 #
 #   micromamba create --file environment.yml
 #   micromamba activate holdfast
@@ -9,6 +10,8 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
+  - __glibc >=2.34
+
   # The toolchain. The unoptimized builds use clang with GCC's standard library.
   - gxx 16.*
   - clangxx 22.*

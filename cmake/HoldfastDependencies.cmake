@@ -37,10 +37,15 @@ if(NOT TARGET gRPC::grpc++ AND NOT TARGET re2::re2)
   endif()
 endif()
 _holdfast_find(gRPC::grpc++ gRPC 1.51 CONFIG)
-# Packages of newer gRPC bring an Abseil that lacks the functions which its headers call without NDEBUG (abseil-cpp
-# issue 1624). Holdfast's own checks do not depend on that macro.
-if(gRPC_VERSION VERSION_GREATER_EQUAL 1.60)
-  add_compile_definitions(NDEBUG)
+# A newer Abseil that was built with NDEBUG lacks a function that its headers call without that macro (abseil-cpp issue
+# 1624). Holdfast's own checks do not depend on it.
+if(gRPC_VERSION VERSION_GREATER_EQUAL 1.60 AND TARGET absl::synchronization)
+  try_compile(HOLDFAST_ABSEIL_LINKS_WITHOUT_NDEBUG
+              SOURCE_FROM_CONTENT mutex.cc "#include <absl/synchronization/mutex.h>\nint main() { absl::Mutex one; }"
+              LINK_LIBRARIES absl::synchronization COMPILE_DEFINITIONS -UNDEBUG)
+  if(NOT HOLDFAST_ABSEIL_LINKS_WITHOUT_NDEBUG)
+    add_compile_definitions(NDEBUG)
+  endif()
 endif()
 _holdfast_find(fmt::fmt fmt 9.1 CONFIG)
 if(HOLDFAST_CLIENT_ONLY)

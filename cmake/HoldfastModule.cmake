@@ -24,7 +24,8 @@ set(HOLDFAST_CLIENT_PROPERTIES POSITION_INDEPENDENT_CODE ON CXX_VISIBILITY_PRESE
 set(HOLDFAST_NOT_FOR_CLIENT log.cc spdlog::spdlog)
 
 # The code is free of warnings with the compilers and libraries of CI. Those of others must not stop a user's build.
-if(HOLDFAST_ENVIRONMENT OR NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)[.]")
+set(compiler "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} ${CMAKE_SYSTEM_PROCESSOR}")
+if(HOLDFAST_ENVIRONMENT OR NOT compiler MATCHES "^(GNU 16[.].* x86_64$|Clang 22[.])")
   set(HOLDFAST_WERROR OFF)
 endif()
 

@@ -58,6 +58,10 @@ make_root() {
   ln -s libatomic.so.1 "${root}/usr/lib/aarch64-linux-gnu/libatomic.so"
 }
 
+if [[ ${folder} == *[[:space:]]* ]]; then
+  echo "install_arm64_system: pkg-config cannot handle the space in ${folder}, so move the checkout" >&2
+  exit 64
+fi
 "${scripts}/install_conda_tools.sh" "${folder}/gcc"
 mkdir -p "${folder}/apt"
 cd "${folder}/apt"

@@ -46,8 +46,10 @@ class Build:
         if len(found) != 1:
             raise ReleaseError(f"the programs in {folder} are of different builds: {sorted(found)}")
         version, commit = re.findall(r"(\S+) \(commit (\S+)\)", found.pop())[0]
+        # A container that has a copy of a worktree has the file .git, but not the repository that it points to.
+        has_history = (CHECKOUT / ".git").exists() and commit != "unknown"
         seconds = os.environ.get("SOURCE_DATE_EPOCH") or (
-            run("git", "log", "-1", "--format=%ct", cwd=CHECKOUT) if (CHECKOUT / ".git").exists()
+            run("git", "log", "-1", "--format=%ct", cwd=CHECKOUT) if has_history
             else (CHECKOUT / "CMakeLists.txt").stat().st_mtime)
         return cls(folder.resolve(), system, version, commit, int(seconds))
 

@@ -108,12 +108,14 @@ class Alone(orders.TestCase):
         with using(ARM64):
             run_page.follow((CHECKOUT / "docs/start/first-lock.md").read_text("utf-8"))
 
-    def test_a_server_with_pages_of_16_and_64_kib(self):
-        for size in ("16384", "65536"):
+    def test_larger_pages_and_a_processor_of_armv8_0(self):
+        for name, value in (("QEMU_PAGESIZE", "16384"), ("QEMU_PAGESIZE", "65536"), ("QEMU_CPU", "cortex-a53")):
             with using(ARM64):
-                server = self.server(name=size, env={"QEMU_PAGESIZE": size})
-                self.assertEqual(server.json("acquire", "a")["outcome"], "GRANTED")
-                self.assertEqual(server.stop(), 0)
+                server = self.server(name=value, env={name: value})
+                service = self.service("serve", "--data-dir", self.path("orders-" + value), env={name: value})
+            self.assertEqual(server.json("acquire", "a")["outcome"], "GRANTED")
+            self.assertEqual(service.post("/v1/items/rope/receipts", {"quantity": 10}).status, 201)
+            self.assertEqual((server.stop(), service.stop()), (0, 0))
 
     def test_a_data_directory_and_its_backup_open_on_the_other_processor(self):
         for writer, reader in ((ARM64, X86_64), (X86_64, ARM64)):
