@@ -131,9 +131,14 @@ pid_t SpawnWriter(const std::string& folder, int acknowledgements) {
   std::string filter = "--gtest_filter=RocksKeyspaceTest.AcknowledgedWritesSurviveAKill";
   std::string variable = std::string(kChildFolder) + "=" + folder;
   char* const arguments[] = {program.data(), filter.data(), nullptr};
-  char* const environment[] = {variable.data(), nullptr};
+  std::vector<char*> environment = {variable.data()};
+  for (char** inherited = environ; *inherited != nullptr; ++inherited) {
+    environment.push_back(*inherited);  // An emulator may need one of these.
+  }
+  environment.push_back(nullptr);
   pid_t child = -1;
-  EXPECT_EQ(posix_spawn(&child, program.c_str(), &actions, nullptr, arguments, environment), 0);
+  EXPECT_EQ(posix_spawn(&child, program.c_str(), &actions, nullptr, arguments, environment.data()),
+            0);
   posix_spawn_file_actions_destroy(&actions);
   return child;
 }

@@ -1,7 +1,6 @@
 """The files of a release for arm64, which run under QEMU, alone and beside those for x86-64.
 
-`./dev release --arm64 --test` runs this. It needs the files in HOLDFAST_RELEASE, and Linux 6.7, which lets a user
-namespace have its own handlers for foreign programs.
+`./dev release --arm64 --test` runs this. It needs the files in HOLDFAST_RELEASE.
 """
 
 import contextlib
@@ -10,7 +9,6 @@ import os
 import pathlib
 import re
 import signal
-import subprocess
 import sys
 import tempfile
 from unittest import mock
@@ -23,18 +21,6 @@ INSIDE = "WITH_EMULATOR"
 SYSTEM = CHECKOUT / "build/arm64-system/root"
 ELF_ARM64 = 183
 RELEASE = ARM64 = X86_64 = pathlib.Path()
-
-
-def enter_emulation():
-    """Starts this program again in namespaces in which the kernel hands programs for arm64 to QEMU."""
-    if INSIDE not in os.environ:
-        os.execvpe("unshare", ["unshare", "--map-root-user", "--mount", sys.executable, *sys.argv],
-                   {**os.environ, INSIDE: "pending"})
-    if os.environ[INSIDE] == "pending":
-        output_of("mount", "-t", "binfmt_misc", "none", "/proc/sys/fs/binfmt_misc")
-        handler = pathlib.Path("/usr/lib/binfmt.d/qemu-aarch64.conf").read_text("utf-8")
-        pathlib.Path("/proc/sys/fs/binfmt_misc/register").write_text(handler.strip(), "utf-8")
-        os.environ[INSIDE] = "registered"
 
 
 def install(prefix, shell):
@@ -82,7 +68,8 @@ class Files(harness.TestCase):
 
         for name in ("holdfast", "holdfast-dynamodb", "holdfast-etcd", "holdfast-orders"):
             package = only(RELEASE, f"{name}_*_arm64.deb")
-            self.assertEqual(needs(package), needs(only(RELEASE, f"{name}_*_amd64.deb")), name)
+            # Every Debian system has libgcc-s1.
+            self.assertLessEqual(needs(package) ^ needs(only(RELEASE, f"{name}_*_amd64.deb")), {"libgcc-s1"}, name)
             output_of("dpkg-deb", "--extract", package, self.folder)
         self.assertEqual(processors_of(pathlib.Path(self.folder)), {ELF_ARM64})
         for program in PROGRAMS:
@@ -180,7 +167,7 @@ class MixedCluster(machines.TestCase):
 
 
 if __name__ == "__main__":
-    if subprocess.run(["unshare", "--map-root-user", "true"], check=False).returncode != 0:
-        sys.exit("this test needs user namespaces")
-    enter_emulation()
+    if INSIDE not in os.environ:
+        wrapper = CHECKOUT / "scripts/with_emulator.sh"
+        os.execve(wrapper, [wrapper, sys.executable, *sys.argv], {**os.environ, INSIDE: "1"})
     machines.main()

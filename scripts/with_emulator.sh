@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# usage: with_emulator.sh COMMAND...
+#
+# Runs the command in namespaces in which the kernel hands every program for arm64 to QEMU, so that such programs can
+# start each other. The rest of the machine is not affected. It needs Linux 6.7, and no root.
+set -euo pipefail
+
+if [[ ${1:-} != --inside ]]; then
+  exec unshare --map-root-user --mount "${BASH_SOURCE[0]}" --inside "$@"
+fi
+if ! mount -t binfmt_misc none /proc/sys/fs/binfmt_misc; then
+  echo "with_emulator: a user namespace has its own handlers for programs only from Linux 6.7" >&2
+  exit 69
+fi
+printf %s "$(</usr/lib/binfmt.d/qemu-aarch64.conf)" >/proc/sys/fs/binfmt_misc/register
+exec "${@:2}"
