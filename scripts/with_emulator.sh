@@ -13,4 +13,5 @@ if ! mount -t binfmt_misc none /proc/sys/fs/binfmt_misc; then
   exit 69
 fi
 printf %s "$(</usr/lib/binfmt.d/qemu-aarch64.conf)" >/proc/sys/fs/binfmt_misc/register
-exec "${@:2}"
+# This root could not become another user, which tests of permissions would try. So the command is an ordinary user.
+exec unshare --map-user=1000 --map-group=1000 "${@:2}"
