@@ -13,6 +13,7 @@
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/single_threaded.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -340,6 +341,9 @@ void Supervisor::SetTimer(BootTime at) {
 }
 
 Status CheckOneThread() {
+  if (__libc_single_threaded != 0) {  // Under QEMU, /proc would also list the emulator's threads.
+    return {};
+  }
   std::error_code error;
   const std::filesystem::directory_iterator threads("/proc/self/task", error);
   if (!error && std::distance(begin(threads), end(threads)) != 1) {

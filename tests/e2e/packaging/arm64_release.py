@@ -62,6 +62,13 @@ class Files(harness.TestCase):
         self.assertNotIn("amd64", sbom.read_text("utf-8"))
         self.assertNotIn(ETCD_RECORD["sha256"]["amd64"], sbom.read_text("utf-8"))
 
+    def test_the_files_and_the_allocator_allow_pages_of_64_kib(self):
+        """QEMU cannot run them with such pages, because it does not map the rest of a file's last page."""
+        bundle = ARM64.resolve().parents[1] / "lib/holdfast"
+        headers = output_of("readelf", "--wide", "--segments", ARM64, *bundle.glob("programs/*"), *bundle.glob("*.so*"))
+        self.assertEqual(set(re.findall(r"^ +LOAD .* (\S+)$", headers, re.M)), {"0x10000"})
+        self.assertIn("Page size: 65536", output_of(ARM64, "--version", env={"MALLOC_CONF": "stats_print:true"}))
+
     def test_the_packages_need_the_same_libraries_as_for_amd64_and_run(self):
         def needs(package):
             return set(re.findall(r"(?:^|, )([^\s,]+)", output_of("dpkg-deb", "--field", package, "Depends")))
@@ -95,14 +102,14 @@ class Alone(orders.TestCase):
         with using(ARM64):
             run_page.follow((CHECKOUT / "docs/start/first-lock.md").read_text("utf-8"))
 
-    def test_larger_pages_and_a_processor_of_armv8_0(self):
-        for name, value in (("QEMU_PAGESIZE", "16384"), ("QEMU_PAGESIZE", "65536"), ("QEMU_CPU", "cortex-a53")):
-            with using(ARM64):
-                server = self.server(name=value, env={name: value})
-                service = self.service("serve", "--data-dir", self.path("orders-" + value), env={name: value})
-            self.assertEqual(server.json("acquire", "a")["outcome"], "GRANTED")
-            self.assertEqual(service.post("/v1/items/rope/receipts", {"quantity": 10}).status, 201)
-            self.assertEqual((server.stop(), service.stop()), (0, 0))
+    def test_a_processor_of_armv8_0(self):
+        oldest = {"QEMU_CPU": "cortex-a53"}
+        with using(ARM64):
+            server = self.server(env=oldest)
+            service = self.service("serve", "--data-dir", self.path("orders"), env=oldest)
+        self.assertEqual(server.json("acquire", "a")["outcome"], "GRANTED")
+        self.assertEqual(service.post("/v1/items/rope/receipts", {"quantity": 10}).status, 201)
+        self.assertEqual((server.stop(), service.stop()), (0, 0))
 
     def test_a_data_directory_and_its_backup_open_on_the_other_processor(self):
         for writer, reader in ((ARM64, X86_64), (X86_64, ARM64)):
