@@ -15,7 +15,7 @@ set(CMAKE_CXX_COMPILER_TARGET aarch64-linux-gnu)
 set(CMAKE_CXX_FLAGS_INIT "\"--gcc-install-dir=${gcc_folder}\"")
 set(CMAKE_LINKER_TYPE LLD)
 set(CMAKE_STRIP aarch64-linux-gnu-strip CACHE FILEPATH "")
-set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64-static -L "${CMAKE_SYSROOT}")
+set(CMAKE_CROSSCOMPILING_EMULATOR "${system}/qemu/qemu-aarch64" -L "${CMAKE_SYSROOT}")
 
 # Code generators run on this machine, and everything else comes from the root.
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)

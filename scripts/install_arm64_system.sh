@@ -3,17 +3,27 @@
 #
 # Fills build/arm64-system with what cmake/arm64.cmake compiles against. It needs no root, and leaves the system's
 # packages alone. `gcc` gets GCC's standard library from conda-forge, which needs micromamba. `root` gets the arm64
-# libraries of this release of Debian, and is unpacked again when Debian has updated one of them.
+# libraries of this release of Debian, and is unpacked again when Debian has updated one of them. `qemu` gets the
+# emulator from a newer suite, because Debian 12's lacks PR_SET_CHILD_SUBREAPER, which `holdfast lock` needs.
 set -euo pipefail
 scripts=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 folder=$(dirname "${scripts}")/build/arm64-system
 root=${folder}/root
-architecture=arm64
 # shellcheck source=scripts/debian_suites.sh
 source "${scripts}/debian_suites.sh"
 
-# Prints the libraries that the programs and the unit tests need. gRPC's config file insists on its plugin too.
 list_packages() {
+  echo qemu-user
+}
+
+# Keeps only the emulator for arm64, which is linked statically, and its entry for binfmt_misc.
+is_usable() {
+  mkdir files/kept && cp files/usr/bin/qemu-aarch64 files/usr/share/qemu/binfmt.d/qemu-aarch64.conf files/kept &&
+    files/kept/qemu-aarch64 --version >/dev/null
+}
+
+# Prints the libraries that the programs and the unit tests need. gRPC's config file insists on its plugin too.
+list_libraries() {
   local line name
   printf '%s\n' busybox-static libc6-dev protobuf-compiler-grpc
   sed -nE '/^# (server|stores|test):/,/^$/ { /-dev$/p }' "${scripts}/packages.txt" | while read -r line; do
@@ -63,13 +73,15 @@ if [[ ${folder} == *[[:space:]]* ]]; then
   exit 64
 fi
 "${scripts}/install_conda_tools.sh" "${folder}/gcc"
+[[ -f ${folder}/qemu/suite ]] || install_from_suites QEMU kept "${folder}/qemu" trixie forky sid
+architecture=arm64
 mkdir -p "${folder}/apt"
 cd "${folder}/apt"
 exec 9>lock
 flock 9
 rm -f verified
 read_suite "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" --with-updates
-mapfile -t packages < <(list_packages)
+mapfile -t packages < <(list_libraries)
 install=(apt-get install --yes --no-install-recommends "${packages[@]}")
 # The location counts too, because the database has absolute paths.
 wanted=$(echo "${folder}" && cat "${folder}/gcc/installed" && suite_apt "${install[@]}" --simulate | grep '^Inst' | sort)

@@ -51,7 +51,7 @@ class System:
         """Returns the output of a program for this system, which gets one more environment variable."""
         prefix: list[str | pathlib.Path] = ["env", "-u", "LD_LIBRARY_PATH", "-u", "LD_PRELOAD"]
         if self.is_emulated:
-            prefix += [f"qemu-{self.machine}-static", "-L", self.root, *(["-E"] if setting else [])]
+            prefix += [self.root.parent / f"qemu/qemu-{self.machine}", "-L", self.root, *(["-E"] if setting else [])]
         return run(*prefix, *([setting] if setting else []), *words)
 
     def find_libraries(self, programs: list[pathlib.Path]) -> set[pathlib.Path]:
