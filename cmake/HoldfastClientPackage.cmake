@@ -38,7 +38,8 @@ install(FILES "${CMAKE_CURRENT_BINARY_DIR}/holdfastConfig.cmake"
 # A program finds the library where it was linked. The folders of the system need no rpath, and
 # distributions allow none for them.
 set(rpath " -Wl,-rpath,\${libdir}")
-if("${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_LIBDIR}" IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
+if(CMAKE_INSTALL_PREFIX STREQUAL "/usr" OR
+   "${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_LIBDIR}" IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
   set(rpath "")
 endif()
 # The prefix is where the file lies, wherever that is.

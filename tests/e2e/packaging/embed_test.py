@@ -69,7 +69,10 @@ foreach(name IN LISTS names)
     message(SEND_ERROR "${{name}} was '${{was_${{name}}}}' and is '${{${{name}}}}'")
   endif()
 endforeach()
-find_package(Protobuf REQUIRED)
+find_package(Protobuf CONFIG QUIET)
+if(NOT Protobuf_FOUND)
+  find_package(Protobuf REQUIRED)
+endif()
 find_package(gRPC CONFIG REQUIRED)
 """
 OWN_SOURCE = """
