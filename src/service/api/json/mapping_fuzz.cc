@@ -23,7 +23,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       difference = api::CompareReading(*schema, rest).difference;
     }
   }
-  const ProtobufLogSilencer silencer;
+  const holdfast::ProtobufLogSilencer silencer;
   for (const api::ResponsePrinter& printer : api::ResponsePrinters()) {
     if (printer.full_name == type) {
       const auto response = api::NewMessage(type);
