@@ -36,6 +36,8 @@ target_compile_options(
             -Wimplicit-fallthrough -Wswitch-enum $<$<BOOL:${HOLDFAST_WERROR}>:-Werror>
             # base/status_macros.h uses __COUNTER__, which every compiler has.
             $<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions>
+            # libstdc++ asks for loops to be unrolled, which clang cannot always do.
+            $<$<CXX_COMPILER_ID:Clang>:-Wno-pass-failed>
             # g++ at -O1 takes moved variants within variants for uninitialised.
             $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 
