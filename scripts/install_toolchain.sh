@@ -37,7 +37,8 @@ for name in cc:gcc gcc:gcc c++:g++ g++:g++; do
   chmod 755 "/usr/local/bin/${name%:*}"
 done
 
-# The prefix has further libraries, which must not replace Debian's.
+# The prefix has further libraries, which must not replace Debian's. Its specs would make every program search there.
+rm "${own_libraries}/specs" "${prefix}/gcc/lib/libzstd.so"
 mkdir -p "${prefix}/runtime"
 ln -sf "${prefix}"/gcc/lib/lib{gcc_s.so.1,stdc++.so.6,tsan.so.2} "${prefix}/runtime"
 echo "${prefix}/runtime" >/etc/ld.so.conf.d/00-holdfast-toolchain.conf
