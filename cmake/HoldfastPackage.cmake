@@ -26,19 +26,23 @@ function(_holdfast_install_gzipped source)
   install(FILES "${gzipped}" ${ARGN})
 endfunction()
 
-# The programs need a newer C++ runtime than Debian has, so releases bring the compiler's. These are stripped copies.
+# The programs need a newer C++ runtime than Debian has, so releases bring the compiler's.
 set(runtime_libraries "")
 foreach(library IN LISTS HOLDFAST_GCC_RUNTIME)
   cmake_path(GET library FILENAME name)
   set(copy "${PROJECT_BINARY_DIR}/runtime/${name}")
-  add_custom_command(OUTPUT "${copy}" DEPENDS "${library}" VERBATIM
-                     COMMAND "${CMAKE_STRIP}" --strip-unneeded --remove-section=.comment -o "${copy}" "${library}")
+  set(script "${CMAKE_CURRENT_LIST_DIR}/HoldfastRuntime.cmake")
+  add_custom_command(OUTPUT "${copy}" DEPENDS "${library}" "${script}" VERBATIM
+                     COMMAND "${CMAKE_COMMAND}" "-DSTRIP=${CMAKE_STRIP}" "-DLIBRARY=${library}" "-DOUTPUT=${copy}"
+                             -P "${script}")
   list(APPEND runtime_libraries "${copy}")
 endforeach()
 add_custom_target(holdfast_runtime DEPENDS ${runtime_libraries})
 
 function(_holdfast_install_program program component package)
-  set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/${package}/runtime")
+  # To change the search path when it installs, CMake would pad it with empty entries, which mean the current folder.
+  set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/${package}/runtime"
+                                              INSTALL_RPATH_USE_LINK_PATH ON BUILD_WITH_INSTALL_RPATH ON)
   install(TARGETS ${program} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT ${component} OPTIONAL)
   _holdfast_install_gzipped("${deploy}/debian/${program}.1" DESTINATION ${CMAKE_INSTALL_MANDIR}/man1
                             COMPONENT ${component})

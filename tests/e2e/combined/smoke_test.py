@@ -67,6 +67,12 @@ class Smoke(agents.TestCase):
         self.assertEqual([request(address, "PUT", "/job", {"Holdfast-Fence": f"{token}@job"})[0] for token in (42, 41)],
                          [204, 409])
 
+    def test_no_library_is_loaded_from_the_current_folder(self):
+        with open(self.path("libstdc++.so.6"), "w", encoding="utf-8") as library:
+            library.write("This is not a library.")
+        version = subprocess.check_output([harness.BINARY, "--version"], cwd=os.path.dirname(library.name), text=True)
+        self.assertRegex(version, "^holdfast ")
+
     def test_the_server_has_its_console(self):
         status, page = request(self.server().address, "GET", "/ui")
         if status == 404 and "HOLDFAST_CONSOLE" in page:

@@ -214,6 +214,14 @@ class Launcher(harness.TestCase):
         for program in PROGRAMS:
             self.assertEqual(output_of(INSTALLED / "bin" / program, "--version").partition(" ")[2], expected)
 
+    def test_no_program_searches_for_libraries_outside_the_tarball(self):
+        home = (INSTALLED / f"lib/holdfast-{VERSION}").resolve()
+        for program in PROGRAMS:
+            log = output_of(INSTALLED / "bin" / program, "--version", env={"LD_DEBUG": "libs"})
+            tried = {pathlib.Path(path).resolve() for path in re.findall(r"trying file=(.*)", log)}
+            self.assertIn(home / "lib/holdfast/libc.so.6", tried)
+            self.assertEqual([path for path in tried if home not in path.parents], [])
+
     def test_a_server_has_its_name_and_loads_no_library_of_the_system(self):
         server = harness.Daemon(self.path("log"))
         server.launch([INSTALLED / "bin/holdfast", "server", "--data-dir", self.path("data"), "--listen",
