@@ -8,7 +8,11 @@ foreach(script IN ITEMS check_structure check_proto check_models check_draws gen
                        skipped_tests why_tests_failed)
   holdfast_command_test(lint.${script} COMMAND Python3::Interpreter scripts/${script}_test.py)
 endforeach()
-holdfast_command_test(lint.check_docs COMMAND scripts/check_docs_test.py)
+# This script needs packages, so it names Debian's Python. A conda environment has them too.
+if(HOLDFAST_ENVIRONMENT)
+  set(python_with_packages Python3::Interpreter)
+endif()
+holdfast_command_test(lint.check_docs COMMAND ${python_with_packages} scripts/check_docs_test.py)
 holdfast_command_test(lint.select_tests COMMAND scripts/select_tests_test.py "${PROJECT_BINARY_DIR}")
 
 foreach(language IN ITEMS python typescript go)

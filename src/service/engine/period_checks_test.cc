@@ -77,6 +77,8 @@ TEST(TimeZones, AnUpdateOfTheDatabaseNeedsNoRestart) {
   namespace fs = std::filesystem;
   std::string folder = testing::TempDir() + "zonesXXXXXX";
   ASSERT_NE(mkdtemp(folder.data()), nullptr);
+  const char* setting = std::getenv("TZDIR");
+  const fs::path database = setting != nullptr ? setting : "/usr/share/zoneinfo";
   setenv("TZDIR", folder.c_str(), 1);
   EXPECT_NE(LoadTimeZone("Office").error().message.find("install tzdata"), std::string::npos);
   const auto offset = [] {
@@ -85,16 +87,14 @@ TEST(TimeZones, AnUpdateOfTheDatabaseNeedsNoRestart) {
   std::ofstream(folder + "/Office") << "damaged";
   fs::last_write_time(folder + "/Office", fs::file_time_type::clock::now() - 2 * kPeriodTestHour);
   EXPECT_FALSE(LoadTimeZone("Office").ok());
-  fs::copy_file("/usr/share/zoneinfo/Asia/Tokyo", folder + "/Office",
-                fs::copy_options::overwrite_existing);
+  fs::copy_file(database / "Asia/Tokyo", folder + "/Office", fs::copy_options::overwrite_existing);
   EXPECT_EQ(offset(), 9 * 3600);
-  fs::copy_file("/usr/share/zoneinfo/Asia/Dubai", folder + "/Office",
-                fs::copy_options::overwrite_existing);
+  fs::copy_file(database / "Asia/Dubai", folder + "/Office", fs::copy_options::overwrite_existing);
   fs::last_write_time(folder + "/Office", fs::file_time_type::clock::now() - kPeriodTestHour);
   EXPECT_EQ(offset(), 4 * 3600);
   fs::remove_all(folder);
   EXPECT_EQ(offset(), 4 * 3600);
-  unsetenv("TZDIR");
+  setenv("TZDIR", database.c_str(), 1);
 }
 // NOLINTEND(concurrency-mt-unsafe)
 
