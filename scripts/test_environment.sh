@@ -16,4 +16,5 @@ git ls-files -z --cached --others --exclude-standard |
 cd "${folder}/checkout"
 git add --all
 micromamba run --prefix "${folder}/prefix" ./dev test
+export CMAKE_GENERATOR=Ninja  # The system need not have make.
 micromamba run --prefix "${folder}/prefix" tests/e2e/run tests/e2e/packaging/embed_test.py build/quick/holdfast
