@@ -2,8 +2,9 @@
 #
 #   docker build --tag holdfast:0.4.0 .
 #
-# It has the same files as the image of a release, but is built without profile-guided optimization. If the compiler
-# runs out of memory, add `--build-arg HOLDFAST_JOBS=2`. The first stage is also the dev container.
+# It has the same files as the image of a release, but is built without profile-guided optimization. If Debian offers no
+# suitable etcd, the build says so and leaves it out. If the compiler runs out of memory, add
+# `--build-arg HOLDFAST_JOBS=2`. The first stage is also the dev container.
 
 FROM docker.io/library/debian:12 AS toolchain
 COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
