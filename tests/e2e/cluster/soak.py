@@ -27,6 +27,9 @@ from lib import ageing, certificates, harness, machines
 MIB = 1 << 20
 DISK_BYTES = 896 * MIB
 GENERATIONS, BACKUPS, DISKS = 5, 30, 10
+LONG_LOAD = ("--concurrency", "256", "--duration", "20s")
+# Rotated audit files are compressed once a second. At full speed, a fast machine fills the smaller disk in between.
+SHORT_LOAD = ("--concurrency", "64", "--duration", "5s", "--rate", "300")
 # The last quarter of a run may use this much more than the third, as a share and as an amount.
 TOLERANCES = {"memory": (0.10, 8 * MIB), "descriptors": (0.10, 4), "disk": (0.10, MIB)}
 
@@ -70,9 +73,8 @@ class Soak:
         while not self.stop.is_set():
             answer = self.cluster.run("status", "-o", "json")
             leader = answer.json["node"]["leader"] if answer.code == 0 else ""
-            clients, duration = ("256", "20s") if self.is_long else ("64", "5s")
-            answer = self.cluster.run("bench", "locks", "--mode", "http", "--concurrency", clients, "--duration",
-                                      duration, "--warm-up", "10ms", "--request-ids", "none", "--prefix",
+            answer = self.cluster.run("bench", "locks", "--mode", "http", *(LONG_LOAD if self.is_long else SHORT_LOAD),
+                                      "--warm-up", "10ms", "--request-ids", "none", "--prefix",
                                       os.urandom(8).hex() * 62, "--endpoints", f"{leader or 'a.example'}:7422",
                                       "--quiet", "-o", "json")
             self.pairs += answer.json["pairs"] if answer.code == 0 else 0
