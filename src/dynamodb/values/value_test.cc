@@ -85,7 +85,11 @@ TEST(Value, DepthCountsEnclosingContainers) {
   Value value = String("leaf");
   for (int depth = 0; depth <= kDepthMax; ++depth) {
     EXPECT_EQ(DepthOf(value), depth);
-    value = depth % 2 == 0 ? Value{Map{{"a", Number(1)}, {"n", value}}} : Value{List{value}};
+    if (depth % 2 == 0) {
+      value = Value{Map{{"a", Number(1)}, {"n", value}}};
+    } else {
+      value = Value{List{value}};
+    }
   }
   EXPECT_EQ(DepthOf(Value{Map()}), 0);
   EXPECT_EQ(DepthOf(Value{List{Value{List{}}, Number(1)}}), 1);

@@ -30,8 +30,8 @@ Sites CreateSites(const std::vector<std::size_t>& sizes, bool has_witness,
   for (const std::size_t size : sizes) {
     sites.regions.push_back(CreateRegion(sites.regions.size(), size));
   }
-  sites.global.machines =
-      sites.PlaceVoters(has_witness ? VotersOn({{"w", "w.example"}}) : Machines(), running);
+  const Machines witness = VotersOn({{"w", "w.example"}});
+  sites.global.machines = sites.PlaceVoters(has_witness ? witness : Machines(), running);
   sites.Link();
   return sites;
 }
