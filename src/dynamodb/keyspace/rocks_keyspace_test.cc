@@ -20,6 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/status_macros.h"
 #include "dynamodb/keyspace/test_keyspace.h"
 
 namespace holdfast::keyspace {
@@ -370,11 +371,17 @@ TEST(RocksKeyspaceTest, WritesFailUntilDiskSpaceIsFreed) {
     EXPECT_TRUE(too_early.ok() || too_early.error().code == ErrorCode::kDiskFull);
     fs::resize_file(ballast, round == 0 ? std::size_t{4} << 20U : 0);
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-    while (!keyspace->Recover()) {  // An earlier failed flush may still be reported.
+    const auto resume = [&]() -> Status {
+      HF_RETURN_IF_ERROR(keyspace->Recover());
+      HF_RETURN_IF_ERROR(keyspace->Write(NumberedWrite(last + 1)));
+      return keyspace->RemoveRange("large", "large~");
+    };
+    // Reopening can start a compaction that fills the disk again, which the next write reports.
+    for (Status resumed = resume(); !resumed.ok(); resumed = resume()) {
+      ASSERT_EQ(resumed.error().code, ErrorCode::kDiskFull) << resumed.error().message;
       ASSERT_LT(std::chrono::steady_clock::now(), deadline);
     }
-    ASSERT_TRUE(keyspace->Write(NumberedWrite(++last)).ok());
-    ASSERT_TRUE(keyspace->RemoveRange("large", "large~").ok());
+    ++last;
     EXPECT_EQ(LastWriteNumber(*keyspace), last);
     keyspace.reset();
     keyspace = Open(data);
