@@ -43,7 +43,7 @@ class IncrementalSnapshots(harness.TestCase):
         verified = harness.run("journal", "verify", restored)
         self.assertEqual(0, verified.code, verified)
         server = self.server(name="restored")
-        self.assertEqual(6, server.json("status")["feature_level"])
+        self.assertEqual(facts.level, server.json("status")["feature_level"])
         facts.check(server, recovered=True)
 
     def test_a_single_server_has_extents_only_from_level_6_and_survives_the_loss_of_one(self):
