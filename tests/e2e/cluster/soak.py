@@ -27,9 +27,10 @@ from lib import ageing, certificates, harness, machines
 MIB = 1 << 20
 DISK_BYTES = 896 * MIB
 GENERATIONS, BACKUPS, DISKS = 5, 30, 10
-LONG_LOAD = ("--concurrency", "256", "--duration", "20s")
+LONG_LOAD = ("--mode", "http", "--concurrency", "256", "--duration", "20s")
 # Rotated audit files are compressed once a second. At full speed, a fast machine fills the smaller disk in between.
-SHORT_LOAD = ("--concurrency", "64", "--duration", "5s", "--rate", "300")
+# Only the load over gRPC has a rate.
+SHORT_LOAD = ("--mode", "stream", "--concurrency", "64", "--duration", "5s", "--rate", "300")
 # The last quarter of a run may use this much more than the third, as a share and as an amount.
 TOLERANCES = {"memory": (0.10, 8 * MIB), "descriptors": (0.10, 4), "disk": (0.10, MIB)}
 
@@ -73,10 +74,11 @@ class Soak:
         while not self.stop.is_set():
             answer = self.cluster.run("status", "-o", "json")
             leader = answer.json["node"]["leader"] if answer.code == 0 else ""
-            answer = self.cluster.run("bench", "locks", "--mode", "http", *(LONG_LOAD if self.is_long else SHORT_LOAD),
-                                      "--warm-up", "10ms", "--request-ids", "none", "--prefix",
-                                      os.urandom(8).hex() * 62, "--endpoints", f"{leader or 'a.example'}:7422",
+            load, port = (LONG_LOAD, 7422) if self.is_long else (SHORT_LOAD, 7420)
+            answer = self.cluster.run("bench", "locks", *load, "--warm-up", "10ms", "--request-ids", "none", "--prefix",
+                                      os.urandom(8).hex() * 62, "--endpoints", f"{leader or 'a.example'}:{port}",
                                       "--quiet", "-o", "json")
+            assert answer.code != os.EX_USAGE, answer
             self.pairs += answer.json["pairs"] if answer.code == 0 else 0
 
     def _fill_wal(self) -> None:
