@@ -136,7 +136,9 @@ export DEBIAN_FRONTEND=noninteractive
 apt_options=(-y --no-install-recommends -o DPkg::Lock::Timeout=600 -o Dpkg::Use-Pty=0)
 apt-get update -o DPkg::Lock::Timeout=600
 if ! chosen=$(choose_packages "${missing[@]}"); then
-  echo "install_deps: nothing was installed; docs/internals/dependencies.md says what each system needs" >&2
+  echo "install_deps: nothing was installed. Use Debian 12 or 13, with its security updates among apt's sources." >&2
+  echo "For example, Debian 12 has clang-22 only in bookworm-security, which debootstrap does not add." >&2
+  uses_environment || echo "${environment_advice}" >&2
   exit 69
 fi
 mapfile -t missing <<<"${chosen}"

@@ -112,6 +112,11 @@ class InstallDeps(unittest.TestCase):
         self.assertIn("do not offer libold-dev or libnew-dev\n", self.output)
         self.assertIn("do not offer npm\n", self.output)
 
+    def test_a_package_that_is_not_on_offer_leads_to_the_security_suite_or_the_environment(self):
+        self.install("npm", code=EXIT_UNAVAILABLE)
+        self.assertIn("bookworm-security", self.output)
+        self.assertIn("micromamba create --file environment.yml", self.output)
+
     def test_unknown_names_are_refused(self):
         for name in ("--nothing", "libold", "|", "first", ""):
             with self.subTest(name):
