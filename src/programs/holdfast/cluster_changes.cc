@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_split.h>
@@ -22,6 +23,11 @@ using cluster::Machine;
 using cluster::Machines;
 using cluster::Observation;
 using cluster::Report;
+
+// After the loss of the leader's machine, no node is ready until another one has taken over, and a
+// node that is not ready does not count as a whole copy. A command therefore refuses a change only
+// if the reason lasts this long.
+constexpr Duration kRefusalDelay = Seconds(20);
 
 // Sends a request through each machine with a quorum, until one succeeds.
 Status SendToAny(const Observation& seen, const std::function<Status(const Machine&)>& send) {
@@ -51,6 +57,21 @@ Status GrantPermit(ClusterAccess& access, const Machine& first) {
         cluster::StoreFile(access.folder().path() / kNeedsIdentitiesFile, std::string()));
   }
   return access.client().GrantPermit(first);
+}
+
+// Returns why the cluster cannot safely get this list, unless that ends within the delay.
+Status AwaitSafeResize(const Invocation& invocation, ClusterAccess& access, const Machines& wanted,
+                       Duration timeout) {
+  Status allowed = CheckResize(access.last_survey(), wanted);
+  const auto check = [&](const Observation& seen) -> std::string {
+    allowed = CheckResize(seen, wanted);
+    return allowed.ok() ? "" : allowed.error().message;
+  };
+  if (!allowed.ok()) {
+    // A timeout would hide the refusal's own exit code.
+    static_cast<void>(access.WaitFor(invocation, std::min(timeout, kRefusalDelay), check));
+  }
+  return allowed;
 }
 
 }  // namespace
@@ -108,9 +129,11 @@ Status AwaitQuorum(const Invocation& invocation, ClusterAccess& access) {
   return {};
 }
 
-Result<Change> ChangeMachines(const ChangeOptions& options, ClusterAccess& access,
-                              const Machines& wanted, const Machines& fresh) {
-  const Observation& seen = access.last_survey();
+Result<Change> ChangeMachines(const Invocation& invocation, const ChangeOptions& options,
+                              ClusterAccess& access, const Machines& wanted,
+                              const Machines& fresh) {
+  // `wanted` is derived from this view, so it must not replace the list of a later survey.
+  const std::optional<cluster::View> basis = access.last_survey().view;
   cluster::Manifest manifest = access.manifest();
   manifest.machines = wanted;
   HF_RETURN_IF_ERROR(cluster::ParseMachines(FormatMachines(wanted), "the new list"));
@@ -118,7 +141,7 @@ Result<Change> ChangeMachines(const ChangeOptions& options, ClusterAccess& acces
   if (!options.no_resolve) {
     HF_RETURN_IF_ERROR(CheckHosts(fresh, "HOST"));
   }
-  HF_RETURN_IF_ERROR(CheckResize(seen, wanted));
+  HF_RETURN_IF_ERROR(AwaitSafeResize(invocation, access, wanted, options.timeout()));
   if (access.manifest().is_global()) {
     HF_ASSIGN_OR_RETURN(const cluster::Sites sites, access.folder().ReadSites());
     HF_RETURN_IF_ERROR(CheckNewWitnesses(access.folder(), sites, fresh));
@@ -131,9 +154,9 @@ Result<Change> ChangeMachines(const ChangeOptions& options, ClusterAccess& acces
     return InvalidArgument("--with", "only with --profile",
                            "a new machine needs certificates from the administrator's folder");
   }
-  if (seen.view.has_value() && seen.view->machines != wanted) {
-    HF_RETURN_IF_ERROR(SendToAny(seen, [&](const Machine& through) {
-      return access.client().StoreMachines(through, wanted, seen.view->machines_revision);
+  if (basis.has_value() && basis->machines != wanted) {
+    HF_RETURN_IF_ERROR(SendToAny(access.last_survey(), [&](const Machine& through) {
+      return access.client().StoreMachines(through, wanted, basis->machines_revision);
     }));
   }
   if (access.has_folder()) {
@@ -199,7 +222,7 @@ Result<Change> AddMachines(const Invocation& invocation, const ChangeOptions& op
       wanted.push_back(machine);
     }
   }
-  return ChangeMachines(options, access, wanted, fresh);
+  return ChangeMachines(invocation, options, access, wanted, fresh);
 }
 
 Result<Change> RemoveMachines(const Invocation& invocation, const ChangeOptions& options,
@@ -213,7 +236,7 @@ Result<Change> RemoveMachines(const Invocation& invocation, const ChangeOptions&
     HF_RETURN_IF_ERROR(CheckKnown(access, name));
     std::erase_if(wanted, [&](const Machine& machine) { return machine.name == name; });
   }
-  return ChangeMachines(options, access, wanted, {});
+  return ChangeMachines(invocation, options, access, wanted, {});
 }
 
 // A machine discards its data once its member is removed. One that has only just joined or
@@ -247,7 +270,7 @@ Status RemoveMemberToRepair(const Invocation& invocation, ClusterAccess& access,
     old_id = member->id;
     allowed = CheckRemoval(seen, *member);
     if (!allowed.ok()) {
-      return BootNow() - allowed_at < 3 * kGrace ? allowed.error().message : "";
+      return BootNow() - allowed_at < kRefusalDelay ? allowed.error().message : "";
     }
     allowed_at = BootNow();
     if (BootNow() - began < kGrace || seen.WouldRemovalStall()) {
@@ -287,7 +310,7 @@ Result<Change> ReplaceMachine(const Invocation& invocation, const ChangeOptions&
   if (old != wanted.end()) {
     *old = machine;
   }
-  return ChangeMachines(options, access, wanted, fresh);
+  return ChangeMachines(invocation, options, access, wanted, fresh);
 }
 
 Result<cluster::MachineCertificates> RenewMachine(ClusterAccess& access, const Machine& machine) {

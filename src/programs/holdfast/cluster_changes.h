@@ -44,8 +44,9 @@ Result<cluster::Machines> ParseMachinesOf(const ClusterAccess& access, const std
 // Afterwards, `access` has the cluster's own list of machines.
 Status AwaitQuorum(const Invocation& invocation, ClusterAccess& access);
 // Writes the folders of `fresh`, and makes `wanted` the cluster's list. Call AwaitQuorum first.
-Result<Change> ChangeMachines(const ChangeOptions& options, ClusterAccess& access,
-                              const cluster::Machines& wanted, const cluster::Machines& fresh);
+Result<Change> ChangeMachines(const Invocation& invocation, const ChangeOptions& options,
+                              ClusterAccess& access, const cluster::Machines& wanted,
+                              const cluster::Machines& fresh);
 // Says which folders to copy.
 void AnnounceChange(const Invocation& invocation, const ClusterAccess& access,
                     const Change& change);

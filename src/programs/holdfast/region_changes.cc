@@ -194,7 +194,8 @@ Result<int> AddRegion(const Invocation& invocation, const ChangeOptions& options
   const Machines wanted = sites.VotersWith(region);
   Machines fresh = wanted;
   std::erase_if(fresh, [&](const auto& voter) { return sites.SiteOf(voter) != region.region; });
-  HF_ASSIGN_OR_RETURN(const Change change, ChangeMachines(options, *global, wanted, fresh));
+  HF_ASSIGN_OR_RETURN(const Change change,
+                      ChangeMachines(invocation, options, *global, wanted, fresh));
   AnnounceChange(invocation, *global, {wanted, region.machines, change.notes});
   HF_ASSIGN_OR_RETURN(Deployment regions, Deployment::Open(root));
   HF_RETURN_IF_ERROR(FoundAndJoin(invocation, regions, options.timeout()));
@@ -208,7 +209,7 @@ Status RetireRegion(const Invocation& invocation, const AdminFolder& root,
                       ClusterAccess::Open({root.ForRegion(cluster::kGlobalName).path(), {}, {}}));
   HF_ASSIGN_OR_RETURN(const cluster::Sites sites, ReadCurrentSites(invocation, *global));
   HF_ASSIGN_OR_RETURN(const Change change,
-                      ChangeMachines({}, *global, sites.VotersWithout(name), {}));
+                      ChangeMachines(invocation, {}, *global, sites.VotersWithout(name), {}));
   PrintNotes(invocation, change.notes);
   HF_RETURN_IF_ERROR(AwaitChange(invocation, {}, *global, change));
   HF_RETURN_IF_ERROR(root.ForRegion(name).Retire());

@@ -79,6 +79,27 @@ class Members(machines.TestCase):
         check()
         facts.check(cluster)
 
+    def test_a_change_waits_for_nodes_that_are_not_ready(self):
+        """No node is ready during a takeover either, but that is too short for a test to rely on."""
+        cluster = self.cluster()
+        cluster.token("before")
+        leader, *others = cluster.by_role()
+        nodes = [host.children()["node"] for host in others]
+        for pid in nodes:
+            os.kill(pid, signal.SIGSTOP)
+        cluster.wait_status(lambda status: [row["node"] for row in status["machines"]].count("ready") <= 1, "the pause")
+        refusal = "only 0 of 2 voters would have a whole copy"
+        self.assert_error(cluster.run("cluster", "remove", leader.name, "--timeout", "1s", "-o", "json"), UNAVAILABLE,
+                          contains=refusal)
+
+        call = self.in_background(cluster, "cluster", "replace", leader.name, "--with", "f.example", "--no-wait")
+        self.assertRegex(call.process.stderr.readline(), f"waiting, because .*{refusal}")
+        for pid in nodes:
+            os.kill(pid, signal.SIGCONT)
+        self.assertEqual(call.wait(machines.DEADLINE).code, 0, cluster.logged())
+        cluster.deploy("f")
+        self.assertEqual(set(cluster.wait_healthy()), {"f.example", *(host.name for host in others)})
+
     def test_grows_to_five_and_shrinks_again(self):
         cluster, facts = self.aged_cluster()
         check = self.begin_load(cluster)
