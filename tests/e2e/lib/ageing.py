@@ -25,9 +25,9 @@ from lib import harness
 from lib.resp import Resp
 
 Json = dict[str, Any]
-# A service that is to be aged needs SHORT_LOG. With SETTINGS, it also has all parts of the core.
-SHORT_LOG = ("--set", "snapshot_bytes=1MiB", "--set", "segment_bytes=64KiB")
-SETTINGS = (*SHORT_LOG, "--set", "initial_feature_level=latest")
+# A service that is to be aged needs a short log.
+SETTINGS = ("--set", "snapshot_bytes=1MiB", "--set", "segment_bytes=64KiB")
+SHORT_LOG = SETTINGS
 NAMESPACE = "aged"
 AGED_TOKEN = "the-token-of-the-aged-identity"
 DAY = "86400s"
@@ -178,35 +178,35 @@ class Facts:
         # A restore keeps the response of a grant only if its lease outlasts the request memory.
         client.request("/v1/namespaces/create", {
             "name": NAMESPACE, "policy": {"ttl_default": DAY, "ttl_max": DAY, "request_memory": "43200s"}})
-        self.level = max(status["feature_level"] for status in client.statuses().values())
+        # The upgrade tests also age a log of release 0.4.0 at feature level 1, which has only exclusive locks.
+        self._has_all_parts = max(status["feature_level"] for status in client.statuses().values()) > 1
         self._session = client.call("sessions/open", request_id="session", ttl=DAY)["opened"]["session_id"]
         self.grants = {"held": client.grant("held"), "in-session": client.grant("in-session", session_id=self._session)}
         self.refusals = 0  # The number of refused requests that the service remembers.
         self._has_login = bool(client.access.token)
-        self._has_redis_lock = redis and bool(client.access.resp) and self.level >= 3
-        if self.level >= 2:
-            client.call("quota/set", pool="leased", spec={"limit": {"rate": 7000, "burst": 9000},
-                                                          "regions": [{"name": "eu", "weight": 1}]})
+        self._has_redis_lock = redis and bool(client.access.resp) and self._has_all_parts
         if self._has_redis_lock:
-            # Below level 5, the ttl_max of the namespace `default` limits the expiry.
-            client.redis("SET", "aged", "value", "NX", "EX", 86400 if self.level >= 5 else 600)
-        if self.level >= 5:
-            client.call("quota/central/set", pool="central",
-                        spec={"tokens": 1000, "period_seconds": 10**8, "burst": 100_000, "per_key": True})
-            client.call("allow", pool="central", key="spent", cost=3)
-            client.request(LEASES, {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
-                                    "metadata": {"name": "lease"},
-                                    "spec": {"holderIdentity": "aged", "leaseDurationSeconds": 86400}})
-        if self.level >= 6:
-            self.grants["shared"] = client.grant("shared", "locks/acquire-shared")
-            client.call("quota/central/set-plans", pool="central", changes=[
-                {"key": "planned", "plan": {"tokens": 1000, "period_seconds": 1, "burst": 5000}}])
-            client.call("locks/record-run", resource="held", lease_id=self.grants["held"]["lease_id"], key="run",
-                        remember=DAY)
-        if self.level >= 7 and self._has_login:
-            client.request("/v1/identities/add", {"name": "aged", "namespaces": [NAMESPACE], "token": AGED_TOKEN})
+            client.redis("SET", "aged", "value", "NX", "EX", 86400)
+        if self._has_all_parts:
+            self._fill_other_parts(client)
         self._readings = self._read(client)
         assert all(self._readings.values()), self._readings
+
+    def _fill_other_parts(self, client: _Client) -> None:
+        client.call("quota/set", pool="leased", spec={"limit": {"rate": 7000, "burst": 9000},
+                                                      "regions": [{"name": "eu", "weight": 1}]})
+        client.call("quota/central/set", pool="central",
+                    spec={"tokens": 1000, "period_seconds": 10**8, "burst": 100_000, "per_key": True})
+        client.call("allow", pool="central", key="spent", cost=3)
+        client.request(LEASES, {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "lease"},
+                                "spec": {"holderIdentity": "aged", "leaseDurationSeconds": 86400}})
+        self.grants["shared"] = client.grant("shared", "locks/acquire-shared")
+        client.call("quota/central/set-plans", pool="central", changes=[
+            {"key": "planned", "plan": {"tokens": 1000, "period_seconds": 1, "burst": 5000}}])
+        client.call("locks/record-run", resource="held", lease_id=self.grants["held"]["lease_id"], key="run",
+                    remember=DAY)
+        if self._has_login:
+            client.request("/v1/identities/add", {"name": "aged", "namespaces": [NAMESPACE], "token": AGED_TOKEN})
 
     @property
     def token(self) -> int:
@@ -217,17 +217,16 @@ class Facts:
         """Returns what neither time nor a restore changes."""
         policy = client.request("/v1/namespaces/get", {"name": NAMESPACE}).get("policy", {})
         found = {"policy": policy.get("ttl_max")}
-        if self.level >= 2:
-            found["leased pool"] = client.call("quota/describe", pool="leased").get("spec", {}).get("limit")
-        if self.level >= 5:
-            pool = client.call("quota/central/describe", pool="central", key="spent")
-            found["tokens left"] = int(pool["bucket"]["remaining"]) // 1000
-            lease = client.request(LEASES + "/lease")
-            found["Kubernetes Lease"] = (lease["spec"], lease["metadata"]["annotations"]["holdfast/fencing-token"])
-        if self.level >= 6:
-            found["plans"] = int(pool["plans"])
-            found["run"] = client.call("locks/check-run", resource="held", key="run", remember=DAY).get("done")
-        if self.level >= 7 and self._has_login:
+        if not self._has_all_parts:
+            return found
+        found["leased pool"] = client.call("quota/describe", pool="leased").get("spec", {}).get("limit")
+        pool = client.call("quota/central/describe", pool="central", key="spent")
+        found["tokens left"] = int(pool["bucket"]["remaining"]) // 1000
+        lease = client.request(LEASES + "/lease")
+        found["Kubernetes Lease"] = (lease["spec"], lease["metadata"]["annotations"]["holdfast/fencing-token"])
+        found["plans"] = int(pool["plans"])
+        found["run"] = client.call("locks/check-run", resource="held", key="run", remember=DAY).get("done")
+        if self._has_login:
             found["identity"] = client.request("/v1/identities", {"prefix": "aged"})["identities"]
             if client.access.token:
                 with contextlib.closing(_Client(dataclasses.replace(client.access, token=AGED_TOKEN))) as application:
@@ -308,7 +307,7 @@ def _trim_log(client: _Client) -> int:
         return False
 
     with concurrent.futures.ThreadPoolExecutor(CONNECTIONS) as pool:
-        client.wait(is_trimmed, lambda: f"the log is trimmed beyond {index}, which needs ageing.SHORT_LOG")
+        client.wait(is_trimmed, lambda: f"the log is trimmed beyond {index}, which needs ageing.SETTINGS")
     return index
 
 
@@ -342,7 +341,7 @@ def add_extents(server: harness.Server) -> None:
 
 
 def age(service: Any, redis: bool = True) -> Facts:
-    """Ages a harness.Server, an Access, or a fixture with access(). It never raises the feature level.
+    """Ages a harness.Server, an Access, or a fixture with access().
 
     A service with a RESP listener also gets a Redis lock. That makes a restore block the namespace `default` for a day,
     so a test that waits for the end of the block turns `redis` off."""

@@ -25,7 +25,7 @@ WORKSTATION = "192.0.2.1"
 INSIDE = "IN_PRIVATE_NETWORK"
 DEADLINE = 90.0
 RESP = ("--set", "resp_listen=0.0.0.0:7421", "--set", "resp_tls=true")
-AGEING = (*ageing.SHORT_LOG, *RESP)
+AGEING = (*ageing.SETTINGS, *RESP)
 
 
 def ip(*commands: str, enter: tuple[str, ...] = ()) -> None:
@@ -182,6 +182,10 @@ class Cluster:
             self[name].copy_folder()
             self[name].start()
 
+    def found(self) -> None:
+        """Founds the cluster, all of whose machines have been started."""
+        assert self.json("cluster", "found", "--timeout", f"{DEADLINE:.0f}s")["healthy"], self.logged()
+
     def cut_power(self) -> None:
         """Turns all machines off, so that none of them sees the others end."""
         for host in self.hosts.values():
@@ -304,7 +308,7 @@ class TestCase(harness.TestCase):
         self.addCleanup(cluster.close)
         if start:
             cluster.deploy(names)
-            cluster.wait_healthy()
+            cluster.found()
         return cluster
 
     def aged_cluster(self, *words: str, options: tuple[str, ...] = (),
