@@ -1,5 +1,5 @@
 # Three nodes with TLS, authentication and their own etcd. They share one machine, so this is for trials.
-# docs/operating/containers.md#run-a-cluster has the commands. CHANGELOG.md says how to upgrade from 0.2.0.
+# docs/operating/containers.md#run-a-cluster has the commands.
 x-container: &container
   image: holdfast:0.4.0
   read_only: true
@@ -24,8 +24,9 @@ x-node: &node
   ulimits:
     nofile: 131072
 services:
-  # Writes the configuration, the credentials and the permit to found the cluster, all only once. If a node's volume has
-  # data or is unreadable, there was a cluster before, so the nodes get no permit and wait for a restore.
+  # Writes the configuration and the credentials, only once. If all volumes are new, it also leaves a marker for the
+  # service `found`. The marker is in a node's volume, so neither a copy of the credentials nor the loss of the nodes'
+  # data founds a second cluster. Without it, empty nodes wait for a restore.
   setup:
     <<: *container
     entrypoint: [sh, -ec]
@@ -38,15 +39,16 @@ services:
         sed -i 's|^data_dir = .*|data_dir = "/var/lib/holdfast/node"|' new/node?/holdfast.toml
         sed -i 's|^audit_log = .*|audit_log = "/var/lib/holdfast/audit.jsonl"|' new/node?/holdfast.toml
         sed -i 's|^dir = .*|dir = "/var/lib/holdfast/backups"|' new/node?/holdfast.toml
-        if find /volumes -mindepth 2 -maxdepth 2 2>&1 | grep .; then
-          rm new/node0/credentials/permit
+        if find /var/lib/holdfast /volumes/* -mindepth 1 -maxdepth 1 ! -name new-cluster 2>&1 | grep .; then
           echo "These folders belong to an earlier cluster, so no new one is founded."
+        else
+          touch /var/lib/holdfast/new-cluster
         fi
         mv new cluster
     healthcheck: {disable: true}
     volumes:
       - setup:/run/holdfast
-      - {type: volume, source: node0, target: /volumes/node0, read_only: true, volume: {nocopy: true}}
+      - node0:/var/lib/holdfast
       - {type: volume, source: node1, target: /volumes/node1, read_only: true, volume: {nocopy: true}}
       - {type: volume, source: node2, target: /volumes/node2, read_only: true, volume: {nocopy: true}}
   # Applications need only the first port of a node, for gRPC and HTTP. The second one is for Prometheus.
@@ -65,4 +67,17 @@ services:
     command: [--config=/run/holdfast/cluster/node2/holdfast.toml]
     ports: ["127.0.0.1:7620:7420", "127.0.0.1:7622:7422"]
     volumes: ["setup:/run/holdfast", "node2:/var/lib/holdfast"]
+  # Founds the cluster if it finds the marker, which it deletes first.
+  found:
+    <<: *container
+    depends_on: [node0, node1, node2]
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        if [ ! -e /var/lib/holdfast/new-cluster ]; then exit 0; fi
+        rm /var/lib/holdfast/new-cluster
+        sync /var/lib/holdfast
+        exec holdfast cluster found --profile /run/holdfast/cluster/admin
+    healthcheck: {disable: true}
+    volumes: ["setup:/run/holdfast", "node0:/var/lib/holdfast"]
 volumes: {setup: {}, node0: {}, node1: {}, node2: {}}

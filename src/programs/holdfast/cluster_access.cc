@@ -105,7 +105,7 @@ const Observation& ClusterAccess::Survey() {
   last_survey_ = client_.Survey(manifest_.machines, Seconds(2));
   const Observation& seen = last_survey_;
   if (folder_.has_value() && seen.NewestCluster() != nullptr) {
-    // A folder that cannot be changed keeps its permit, which expires by itself.
+    // The folder may be read-only. `cluster found` warns if it could not record this.
     static_cast<void>(folder_->RecordFounding(manifest_.machines));
   }
   if (seen.view.has_value() && !seen.view->machines.empty()) {
@@ -165,13 +165,13 @@ std::string WhyNotHealthy(const Observation& seen, const Machine& machine) {
     return fmt::format("the etcd member of {} has returned damaged data; {}", machine.name,
                        cluster::ReplaceAdvice(machine.name));
   }
-  if (votes && report->checks_copies && report->damage.empty() && IsBehindLog(seen, machine)) {
+  if (votes && report->damage.empty() && IsBehindLog(seen, machine)) {
     return fmt::format(
         "{} has no whole copy of the state, because its snapshot is damaged or behind the trimmed "
         "log; if that lasts, {}",
         machine.name, cluster::ReplaceAdvice(machine.name));
   }
-  if (votes && report->node_is_ready && (!report->checks_copies || seen.HasCopy(*member))) {
+  if (votes && report->node_is_ready && seen.HasCopy(*member)) {
     return {};
   }
   if (!report->problem.empty()) {

@@ -68,8 +68,7 @@ Status WaitUntil(const Invocation& invocation, Duration timeout,
 
 // Whether the record of this machine's node has a snapshot that the log no longer continues.
 bool IsBehindLog(const cluster::Observation& seen, const cluster::Machine& machine);
-// Returns why this machine is not a voter with a ready node and a whole copy, or an empty string. A
-// machine of release 0.3.0 needs no copy, or else an upgrade would wait forever for the old leader.
+// Returns why this machine is not a voter with a ready node and a whole copy, or an empty string.
 std::string WhyNotHealthy(const cluster::Observation& seen, const cluster::Machine& machine);
 // Returns the first reason why the cluster is not as its list says, or an empty string.
 std::string WhyNotSettled(const cluster::Observation& seen, const cluster::Machines& machines);

@@ -5,20 +5,15 @@
 
 #include <absl/strings/str_join.h>
 
-#include "client/connect/service.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 
 namespace holdfast::cli {
 namespace {
 
-// Below this feature level, a machine may go back to a release that cannot read hashed token files.
-constexpr std::uint32_t kHashedTokensLevel = 7;
-
 struct PeerSurvey {
   std::vector<cluster::PeerSettings> peers;
   cluster::Notes failures;
-  bool has_old_release = false;
 };
 
 PeerSurvey RequestSettings(ClusterAccess& access) {
@@ -29,11 +24,8 @@ PeerSurvey RequestSettings(ClusterAccess& access) {
     }
     const auto settings = access.client().GetSettings(contact.machine);
     if (!settings.ok()) {
-      const bool is_old = settings.error().code == ErrorCode::kUnsupported;
-      survey.has_old_release = survey.has_old_release || is_old;
-      survey.failures.push_back(
-          "edits that were made only on " + contact.machine.name + " are not copied: " +
-          (is_old ? "its release cannot report them" : settings.error().message));
+      survey.failures.push_back("edits that were made only on " + contact.machine.name +
+                                " are not copied: " + settings.error().message);
       continue;
     }
     // A machine that has yet to join may have been started from an old folder.
@@ -44,43 +36,18 @@ PeerSurvey RequestSettings(ClusterAccess& access) {
   return survey;
 }
 
-bool CanHashTokens(ClusterAccess& access) {
-  Connection connection;
-  connection.endpoints.clear();
-  for (const cluster::Machine& machine : access.machines()) {
-    connection.endpoints.push_back(machine.Address(cluster::Port::kClients));
-  }
-  connection.ca = access.folder().path() / "ca.pem";
-  connection.token_file = access.folder().path() / "token";
-  connection.timeout = Seconds(5);
-  const auto client = Connect(connection);
-  if (!client.ok()) {
-    return false;
-  }
-  const auto status = (*client)->GetStatus();
-  return status.ok() && status->feature_level >= kHashedTokensLevel;
-}
-
 }  // namespace
 
 Result<cluster::Notes> WriteNewFolders(ClusterAccess& access, const cluster::Machines& wanted,
                                        const cluster::Machines& fresh, const std::string& like) {
-  PeerSurvey survey = RequestSettings(access);
+  const PeerSurvey survey = RequestSettings(access);
   cluster::Notes notes = survey.failures;
-  if (survey.peers.empty() && !survey.has_old_release) {
-    return UnavailableError("no machine has reported its settings; " + absl::StrJoin(notes, "; "));
-  }
   if (survey.peers.empty()) {
-    HF_ASSIGN_OR_RETURN(survey.peers, access.folder().ReadSettings(access.machines()));
+    return UnavailableError("no machine has reported its settings; " + absl::StrJoin(notes, "; "));
   }
   cluster::Manifest manifest = access.manifest();
   manifest.machines = wanted;
-  manifest.hashes_tokens =
-      !survey.has_old_release && (manifest.hashes_tokens || CanHashTokens(access));
-  if (!manifest.hashes_tokens) {
-    notes.emplace_back(
-        "tokens are not hashed, because the cluster has not confirmed feature level 7");
-  }
+  manifest.hashes_tokens = true;
   for (const cluster::Machine& machine : fresh) {
     std::vector<cluster::PeerSettings> chosen = survey.peers;
     std::erase_if(chosen, [&](const cluster::PeerSettings& peer) {

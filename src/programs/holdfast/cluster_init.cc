@@ -105,10 +105,9 @@ Status CheckSites(const AdminFolder& root, const Sites& sites) {
   return CheckNewWitnesses(root, sites, sites.global.machines);
 }
 
-Status Initialize(const Invocation& invocation, const AdminFolder& root, const Manifest& manifest,
-                  bool wants_permit) {
+Status Initialize(const Invocation& invocation, const AdminFolder& root, const Manifest& manifest) {
   HF_ASSIGN_OR_RETURN(const cluster::Notes notes,
-                      root.ForRegion(manifest.region).Initialize(manifest, wants_permit));
+                      root.ForRegion(manifest.region).Initialize(manifest));
   PrintNotes(invocation, notes);
   return {};
 }
@@ -126,7 +125,7 @@ Status WriteCluster(const Invocation& invocation, const InitOptions& options,
   HF_RETURN_IF_ERROR(ApplyOptions(options, root, {&manifest}));
   HF_RETURN_IF_ERROR(CheckManifest(manifest));
   HF_RETURN_IF_ERROR(CheckFoldersAreNew(root, manifest.machines));
-  return Initialize(invocation, root, manifest, !options.no_permit);
+  return Initialize(invocation, root, manifest);
 }
 
 // Returns the manifest of a new cluster, without machines, that has the identities of `model`.
@@ -241,11 +240,10 @@ Status WriteRegions(const Invocation& invocation, const InitOptions& options,
   }
   sites.Link();
   HF_RETURN_IF_ERROR(CheckSites(root, sites));
-  // Only a trial has permits, because `found` must know which clusters are new.
-  HF_RETURN_IF_ERROR(Initialize(invocation, root, sites.global, options.is_trial));
+  HF_RETURN_IF_ERROR(Initialize(invocation, root, sites.global));
   HF_RETURN_IF_ERROR(converted.empty() ? Status() : root.ForRegion(converted).TakeOverRoot());
   for (const Manifest& region : sites.regions) {
-    HF_RETURN_IF_ERROR(Initialize(invocation, root, region, options.is_trial));
+    HF_RETURN_IF_ERROR(Initialize(invocation, root, region));
   }
   return {};
 }
@@ -289,7 +287,7 @@ Result<Manifest> WriteNewRegion(const Invocation& invocation, const AdminFolder&
   region.machines = machines;
   sites.Link();
   HF_RETURN_IF_ERROR(CheckSites(root, sites));
-  HF_RETURN_IF_ERROR(Initialize(invocation, root, region, /*wants_permit=*/false));
+  HF_RETURN_IF_ERROR(Initialize(invocation, root, region));
   return region;
 }
 

@@ -24,9 +24,8 @@ struct InitOptions {
   std::vector<std::string> regions;
   std::vector<std::string> witnesses;
   std::optional<Duration> round_trip;
-  bool no_permit = false;
+  bool no_permit = false;  // It has no effect. Scripts for release 0.4.0 pass it.
   bool no_resolve = false;
-  bool is_trial = false;
 };
 
 // Writes the folders of one cluster, or of regions and their global cluster. The options add to

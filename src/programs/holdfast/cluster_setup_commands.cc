@@ -25,6 +25,7 @@
 #include "programs/holdfast/cluster_init.h"
 #include "programs/holdfast/cluster_status.h"
 #include "programs/holdfast/verbs.h"
+#include "service/cluster/marker.h"
 #include "service/cluster/setup/folder_texts.h"
 #include "service/cluster/setup/install.h"
 #include "service/cluster/supervisor/preflight.h"
@@ -168,13 +169,17 @@ Status CheckMachineCanStart(const AdminFolder& folder, const Machine& machine) {
   return {};
 }
 
-Result<Processes> StartMachines(const AdminFolder& folder, const cluster::Machines& machines) {
-  Processes processes;
+Status CheckMachinesCanStart(const AdminFolder& folder, const cluster::Machines& machines) {
   for (const Machine& machine : machines) {
     if (const Status free = CheckMachineCanStart(folder, machine); !free.ok()) {
       return free.error().WithContext(machine.name);
     }
   }
+  return {};
+}
+
+Processes StartMachines(const AdminFolder& folder, const cluster::Machines& machines) {
+  Processes processes;
   for (const Machine& machine : machines) {
     processes.push_back(std::make_unique<process::ChildProcess>(
         process::ChildProcess::Options{.name = machine.name,
@@ -200,24 +205,47 @@ void RotateLogs(const AdminFolder& folder, const cluster::Machines& machines) {
   }
 }
 
-Status RunTrial(const Invocation& invocation, const AdminFolder& folder,
-                const cluster::Machines& machines, const sigset_t& signals) {
+// Takes the next step in founding a cluster after a survey. It follows the rules of the chart's
+// Job, but keeps the marker in memory, so no other run and no copy of the folders can use it.
+void AdvanceFounding(ClusterAccess& access, std::optional<std::string>& marker) {
+  const cluster::MarkerStep step =
+      PlanMarker(marker, /*may_have_run=*/false, access.machines(), access.last_survey());
+  if (step.kind == cluster::MarkerStep::Kind::kStore) {
+    marker = step.volumes;
+  } else if (step.kind == cluster::MarkerStep::Kind::kGrantPermit) {
+    // After a failure, the next round sends it again.
+    static_cast<void>(access.client().GrantPermit(access.machines().front(), step.volumes));
+  }
+}
+
+struct Trial {
+  cluster::Machines machines;
+  bool is_new = false;  // This run has written the folders. No other run founds their clusters.
+};
+
+Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const Trial& trial,
+                const sigset_t& signals) {
   constexpr Duration kStartTimeout = Seconds(120);
   HF_ASSIGN_OR_RETURN(const Profile profile, ReadProfileFolder(folder.path(), false));
   const std::string endpoints = absl::StrJoin(profile.endpoints, ",");
   std::optional<Deployment> regions;
-  std::unique_ptr<ClusterAccess> access;
+  ClusterAccesses single;
   if (folder.HasRegions()) {
     HF_ASSIGN_OR_RETURN(regions, Deployment::Open(folder));
   } else {
-    HF_ASSIGN_OR_RETURN(access, ClusterAccess::Open({folder.path(), {}, {}}));
+    HF_ASSIGN_OR_RETURN(single.emplace_back(), ClusterAccess::Open({folder.path(), {}, {}}));
   }
-  HF_ASSIGN_OR_RETURN(const Processes processes, StartMachines(folder, machines));
+  const ClusterAccesses& accesses = regions.has_value() ? regions->accesses : single;
+  std::vector<std::optional<std::string>> markers(accesses.size());
+  const Processes processes = StartMachines(folder, trial.machines);
   bool is_interrupted = false;
   Status started = WaitUntil(invocation, kStartTimeout, [&] {
     const std::string problem = regions.has_value()
                                     ? regions->Inspect().FirstProblem()
-                                    : WhyNotSettled(access->Survey(), access->machines());
+                                    : WhyNotSettled(single[0]->Survey(), single[0]->machines());
+    for (std::size_t i = 0; trial.is_new && i < accesses.size(); ++i) {
+      AdvanceFounding(*accesses[i], markers[i]);
+    }
     constexpr timespec kNoWait{};
     is_interrupted = sigtimedwait(&signals, nullptr, &kNoWait) > 0;
     return is_interrupted ? "" : problem;
@@ -231,7 +259,7 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder,
                cluster::EnvironmentText(endpoints, folder.path()));
     }
     for (constexpr timespec kPause{10, 0}; sigtimedwait(&signals, nullptr, &kPause) < 0;) {
-      RotateLogs(folder, machines);
+      RotateLogs(folder, trial.machines);
     }
   }
   // The machines stop together. One that can then no longer hand over is killed, which is safe.
@@ -244,15 +272,21 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder,
   return started;
 }
 
+Status DeleteFolders(const AdminFolder& folder, const cluster::Machines& machines) {
+  for (const Machine& machine : machines) {
+    HF_RETURN_IF_ERROR(cluster::RemoveAll(folder.CopyFor(machine)));
+  }
+  return cluster::RemoveAll(folder.path());
+}
+
 // Writes the folders, unless an earlier trial has left them.
-Result<cluster::Machines> PrepareTrial(const Invocation& invocation, const UpOptions& options,
-                                       const AdminFolder& folder) {
+Result<Trial> PrepareTrial(const Invocation& invocation, const UpOptions& options,
+                           const AdminFolder& folder) {
   const auto machine = [&](std::size_t number) {
     return fmt::format("n{0}=127.0.0.{0}:{1}", number,
                        options.port.value_or(cluster::kDefaultPort));
   };
   InitOptions init;
-  init.is_trial = true;
   for (const std::string& region : options.regions) {
     init.regions.push_back(region + "=" + machine(init.regions.size() + 1));
   }
@@ -262,6 +296,7 @@ Result<cluster::Machines> PrepareTrial(const Invocation& invocation, const UpOpt
     init.round_trip = Millis(50);
     init.witnesses.assign(options.regions.size() == 2 ? 1 : 0, machine(3));
   }
+  const bool had_admin_folder = cluster::Exists(folder.path());
   const bool exists = folder.HasManifest() || folder.HasRegions();
   HF_RETURN_IF_ERROR(exists ? Status() : WriteFolders(invocation, init, folder));
   HF_ASSIGN_OR_RETURN(cluster::Machines machines, ListAllMachines(folder));
@@ -272,7 +307,12 @@ Result<cluster::Machines> PrepareTrial(const Invocation& invocation, const UpOpt
     return AlreadyExistsError(options.directory +
                               " has a cluster at other addresses: " + FormatMachines(machines));
   }
-  return machines;
+  if (const Status ready = CheckMachinesCanStart(folder, machines); !ready.ok()) {
+    // The next run would take these unused folders for those of a cluster that has lost its data.
+    HF_RETURN_IF_ERROR(had_admin_folder ? Status() : DeleteFolders(folder, machines));
+    return ready.error();
+  }
+  return Trial{std::move(machines), !exists};
 }
 
 int Up(const Invocation& invocation, const UpOptions& options) {
@@ -295,9 +335,8 @@ int Up(const Invocation& invocation, const UpOptions& options) {
     directory = scratch.emplace(std::move(*created)).path();
   }
   const AdminFolder folder(Path(directory) / cluster::kAdminName);
-  const Result<cluster::Machines> machines = PrepareTrial(invocation, options, folder);
-  const Status done =
-      machines.ok() ? RunTrial(invocation, folder, *machines, signals) : machines.error();
+  const Result<Trial> trial = PrepareTrial(invocation, options, folder);
+  const Status done = trial.ok() ? RunTrial(invocation, folder, *trial, signals) : trial.error();
   return done.ok() ? static_cast<int>(kDone) : ReportFailure(invocation, done.error());
 }
 
@@ -306,7 +345,8 @@ void AddInit(CommandLine& line) {
   line.Local("cluster init", "",
              "Write one folder for each machine of a new cluster, and one for its administrator. "
              "They contain certificates, tokens and configuration. Running it again keeps keys, "
-             "tokens and your edits, adds the given identities, and renews the certificates.")
+             "tokens and your edits, adds the given identities, and renews the certificates. "
+             "The machines of a new cluster wait for `holdfast cluster found`.")
       .Path("DIR", init->directory, "Directory for the folders (holdfast-cluster)")
       .Names("--nodes", init->nodes,
              "The machines, each as [NAME=]HOST[:PORT]; required for a new cluster")
@@ -328,12 +368,11 @@ void AddInit(CommandLine& line) {
       .Pairs("--zone", init->zones, "MACHINE=ZONE for machines that can fail together; repeatable")
       .Number("--days", init->days,
               "How long the API's certificates are valid; they renew themselves (365)")
-      .Flag("--no-permit", init->no_permit,
-            "Write no permit, so that only `cluster found`, `restore` or `migrate` starts the "
-            "cluster (recommended; regions never get one)")
+      .Flag("--no-permit", init->no_permit, "")
+      .Hidden()
       .Flag("--no-resolve", init->no_resolve, "Accept host names that do not resolve here")
       .Example(
-          "holdfast cluster init --no-permit --nodes a.example,b.example,c.example\n"
+          "holdfast cluster init --nodes a.example,b.example,c.example\n"
           "  holdfast cluster init --round-trip 150ms --region eu=a.example "
           "--region us=b.example --witness c.example")
       .Exits({kDamaged})
@@ -363,7 +402,8 @@ void AddClusterSetupCommands(CommandLine& line) {
   auto up = std::make_shared<UpOptions>();
   line.Local("cluster up", "",
              "Run a secure cluster of three machines on loopback addresses, for a trial. It prints "
-             "the variables to export, and runs until Ctrl-C.")
+             "the variables to export, and runs until Ctrl-C. It founds the cluster only when it "
+             "writes the folders, and otherwise continues the one in DIR.")
       .Path("DIR", up->directory, "Directory in which to keep the cluster (a temporary one)")
       .Number("--port", up->port,
               "The port for clients; the next 13 are used too, or 43 with regions (7420)")

@@ -173,9 +173,6 @@ ClusterStatus DescribeCluster(const Observation& seen, const Machines& machines)
     }
     if (std::string why = WhyNotHealthy(seen, machine); !why.empty()) {
       status.problems.push_back(std::move(why));
-    } else if (IsBehindLog(seen, machine)) {
-      status.warnings.push_back(machine.name +
-                                " has no whole copy of the state until it is upgraded");
     }
   }
   if (std::string why = WhyNotSettled(seen, machines); status.problems.empty() && !why.empty()) {

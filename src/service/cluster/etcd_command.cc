@@ -113,10 +113,10 @@ Status CheckEtcdVersion(const std::string& program, const std::string& output) {
       std::strtol(version.c_str() + minor.size(), nullptr, 10) >= kPatchMin) {
     return {};
   }
-  return UnsupportedError(fmt::format(
-      "{} is etcd {}, but the feature levels of this release need {}x, from {}{} on; install the "
-      "package holdfast-etcd, or set cluster.etcd_program",
-      program, version, minor, minor, kPatchMin));
+  return UnsupportedError(
+      fmt::format("{} is etcd {}, but this release needs {}x, from {}{} on; install the "
+                  "package holdfast-etcd, or set cluster.etcd_program",
+                  program, version, minor, minor, kPatchMin));
 }
 
 Command ResumeCommand(const EtcdSettings& settings) {

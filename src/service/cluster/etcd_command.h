@@ -11,8 +11,8 @@
 
 namespace holdfast::cluster {
 
-// etcd cannot simply return to an earlier minor version. So that the previous release of Holdfast
-// can always be put back, this may change only together with a new feature level.
+// etcd cannot simply return to an earlier minor version. So that an unfinished upgrade of Holdfast
+// can be rolled back, this may change only together with a new feature level.
 inline constexpr const char* kEtcdMinorVersion = "3.5";
 
 // Fails with kUnsupported unless this is the output of `etcd --version` of a version that may run.

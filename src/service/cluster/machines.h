@@ -15,7 +15,7 @@ inline constexpr const char* kNodeCertificateName = "holdfast-node";
 // Supervisors also accept this name.
 inline constexpr const char* kAdminCertificateName = "holdfast-admin";
 
-// These keys in etcd have the list of machines. Release 0.3.0 reads the first as plain text, so the
+// These keys in etcd have the list of machines. The first is stored as plain text, so the
 // duplicate takes the place of a checksum.
 inline constexpr const char* kMachinesKey = "holdfast-cluster/machines";
 inline constexpr const char* kDuplicateKey = "holdfast-cluster/machines-duplicate";

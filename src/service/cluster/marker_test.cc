@@ -81,7 +81,7 @@ class Release {
     local.self = machines_[0];
     local.instance = reports_[0].instance;
     local.membership = reports_[0].membership;
-    local.permit = Permit::kFromCommand;
+    local.has_permit = true;
     local.permit_volumes = volumes;
     const StartupPlan plan = PlanStartup(local, {{Ask(0), Ask(1), Ask(2)}, std::nullopt});
     if (plan.step == StartupPlan::Step::kRecord) {

@@ -121,7 +121,7 @@ std::string Observation::DescribeEmptyVolumes(const Machines& machines) const {
     if (report == nullptr || !report->is_empty) {
       return {};
     }
-    // Release 0.3.0 has no ID for its disk, so the text lasts only until its next restart.
+    // Without cluster.follow_nodes, a disk has no ID, so the text lasts only until a restart.
     text += fmt::format("{}={}\n", machine.name,
                         report->volume.empty() ? report->instance : report->volume);
   }

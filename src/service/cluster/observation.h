@@ -79,7 +79,7 @@ struct View {
   Machines machines;
   std::int64_t machines_revision = 0;
   bool are_machines_unverified = false;  // Release 0.3.0 has stored the list, without a duplicate.
-  bool has_log = false;                  // It is also false in a report of release 0.3.0.
+  bool has_log = false;
   // For the name of each node with a record, whether the log continues its synced snapshot.
   std::map<std::string, bool> node_records;
   std::set<std::uint64_t> damaged_members;  // The IDs that any node's record names as damaged.
@@ -118,7 +118,6 @@ struct Report {
   std::string damage;              // What is wrong with the node or with the files outside of etcd.
   bool member_is_damaged = false;  // Its member has returned a damaged value to the supervisor.
   bool lacks_node_data = false;    // Its node has not yet joined a log.
-  bool checks_copies = false;      // It is false for release 0.3.0, whose leader keeps no copy.
   bool needs_restart = false;      // Its node.ca or node.key has changed since etcd was started.
   bool awaits_tier = false;        // Its region has never reached the tier, and grants nothing.
   Stopping stopping = Stopping::kNo;

@@ -332,7 +332,7 @@ class World {
     }
     local.membership =
         host.disk.membership.value_or(Membership{host.self.name, {}, {}, 0, configured});
-    local.permit = host.has_permit ? Permit::kFile : Permit::kNone;
+    local.has_permit = host.has_permit;
     local.has_member_data = host.disk.member_id != 0;
     local.has_node_data = host.disk.has_node_data;
     local.node_runs = host.node_runs;
@@ -382,7 +382,7 @@ class World {
     Require(!plan.run_node || newest == nullptr ||
                 newest->membership.cluster.generation <= local.membership.cluster.generation,
             "a node stops once its machine has seen a recovery");
-    host.has_permit = host.has_permit && !plan.delete_permit;
+    host.has_permit = host.has_permit && !plan.revoke_permit;
     host.node_runs = plan.run_node;
     host.node_is_ready = report.node_is_ready;
     host.is_clone = plan.is_clone;

@@ -102,14 +102,13 @@ StartupPlan PlanFounding(const LocalFacts& local, const Observation& seen) {
   }
   const bool is_first = own.machines.front().name == local.self.name;
   std::string why = WhyNotAllEmpty(local, seen);
-  const bool has_permit = (local.permit == Permit::kFile || local.permit == Permit::kFromCommand) &&
-                          (local.permit_volumes.empty() || Planted(Bug::kPermitIgnoresVolumes) ||
+  const bool has_permit =
+      local.has_permit && (local.permit_volumes.empty() || Planted(Bug::kPermitIgnoresVolumes) ||
                            local.permit_volumes == seen.DescribeEmptyVolumes(own.machines));
   if (why.empty() && !(is_first && has_permit)) {
-    why = local.permit == Permit::kExpiredFile
-              ? "the permit has expired"
-              : fmt::format("{} needs a permit for that", own.machines.front().name);
-    why += "; if this cluster has never run, run `holdfast cluster found`";
+    why = fmt::format(
+        "{} needs a permit for that; if this cluster has never run, run `holdfast cluster found`",
+        own.machines.front().name);
   }
   if (!why.empty()) {
     return Wait(fmt::format("there is no cluster to join, and none is founded because {}; {}", why,
@@ -214,10 +213,6 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
 }
 
 StartupPlan PlanFounder(const LocalFacts& local) {
-  if (local.permit != Permit::kNone && local.permit != Permit::kFromCommand &&
-      !Planted(Bug::kKeepsPermit)) {
-    return Wait("the cluster is founded once cluster.permit_file has been deleted");
-  }
   StartupPlan plan;
   if (local.member.has_value()) {
     Membership record = local.membership;
@@ -360,7 +355,7 @@ StartupPlan PlanStartup(const LocalFacts& local, const Observation& seen) {
   HF_CHECK(!local.membership.machines.empty(), "a machine knows a list of machines");
   HF_CHECK(local.membership.name == local.self.name, "the disk belongs to this machine");
   StartupPlan plan = PlanStep(local, seen);
-  plan.delete_permit = local.permit != Permit::kNone && !Planted(Bug::kKeepsPermit) &&
+  plan.revoke_permit = local.has_permit && !Planted(Bug::kKeepsPermit) &&
                        (local.membership.phase != Phase::kEmpty || seen.NewestCluster() != nullptr);
   HF_CHECK(plan.run_member || !plan.run_node, "a node runs only beside its member");
   HF_CHECK(!plan.run_member || (plan.step != Step::kDiscardMember && plan.step != Step::kSetAside &&

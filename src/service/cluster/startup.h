@@ -11,18 +11,13 @@
 
 namespace holdfast::cluster {
 
-enum class Permit : std::uint8_t {
-  kNone,
-  kFile,
-  kExpiredFile,
-  kFromCommand,  // `holdfast cluster found` has just sent one. It is never stored.
-};
-
 struct LocalFacts {
   Machine self;
   std::string instance;
   Membership membership;
-  Permit permit = Permit::kNone;
+  // A command has just allowed this machine to found a cluster. A permit is never stored, because a
+  // copy of it would found a second cluster after the disks are lost.
+  bool has_permit = false;
   // Unless it is empty, the permit is only for the disks that DescribeEmptyVolumes gives this text.
   std::string permit_volumes;
   bool has_member_data = false;
@@ -60,7 +55,7 @@ struct StartupPlan {
   std::uint64_t member_id = 0;
   std::string node;
   bool is_clone = false;  // Another machine was the last to respond at this one's address.
-  bool delete_permit = false;
+  bool revoke_permit = false;
   bool run_member = false;
   bool run_node = false;
   std::string problem;  // Why the machine waits, and what an operator can do about it.

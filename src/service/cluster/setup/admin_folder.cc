@@ -9,10 +9,10 @@
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
+#include "common/base/time_text.h"
 #include "common/settings/settings_table.h"
 #include "common/storage/posix_file_system.h"
 #include "service/cluster/setup/folder_texts.h"
-#include "service/cluster/supervisor/permit.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -207,7 +207,7 @@ Result<std::vector<Path>> AdminFolder::ListHomes() const {
   return homes;
 }
 
-Result<Notes> AdminFolder::Initialize(Manifest manifest, bool wants_permit) const {
+Result<Notes> AdminFolder::Initialize(Manifest manifest) const {
   std::error_code ignored;
   manifest.location = std::filesystem::absolute(root_, ignored);
   const bool was_written = HasManifest() || Exists(path_ / kWrittenName);
@@ -241,7 +241,7 @@ Result<Notes> AdminFolder::Initialize(Manifest manifest, bool wants_permit) cons
     HF_RETURN_IF_ERROR(AddClientTokens(manifest, before.issued_tokens, plans[machine.name]));
     HF_RETURN_IF_ERROR(WriteMachine(manifest, machine, plans[machine.name], notes));
   }
-  HF_RETURN_IF_ERROR(PlacePermit(before.machines, manifest.machines, wants_permit));
+  HF_RETURN_IF_ERROR(DeletePermits(before.machines));
   // The manifests are written last, so an interrupted run still counts as the first.
   HF_RETURN_IF_ERROR(StoreFile(path_ / kManifestName, ManifestToJson(manifest)));
   HF_RETURN_IF_ERROR(StoreFile(path_ / kWrittenName, ManifestToJson(manifest)));
@@ -348,7 +348,6 @@ Result<FolderPlan> AdminFolder::PlanMachine(const Manifest& before, const Manife
   const std::string base = MachineConfigText(before, origin);
   const std::string edited = FindText(plan.files, kConfigName).value_or(base);
   plan.files[kConfigName] = MachineConfigText(manifest, machine);
-  plan.files.erase(kPermitName);  // A machine that runs from this folder may be using it up.
   HF_RETURN_IF_ERROR(plan.MergeEdits(base, edited));
   return plan;
 }
@@ -388,7 +387,8 @@ Status AdminFolder::WriteMachine(const Manifest& manifest, const Machine& machin
                                  const FolderPlan& plan, Notes& notes) const {
   const Path folder = FolderOf(machine);
   for (const auto& [name, text] : plan.files) {
-    const bool hashes = manifest.hashes_tokens && name.ends_with(kTokenSuffix);
+    const bool hashes = name.ends_with(kTokenSuffix) &&
+                        (manifest.hashes_tokens || text != ReadOrEmpty(folder / name));
     HF_RETURN_IF_ERROR(StoreFile(folder / name, hashes ? HashTokens(text) : text));
   }
   for (const std::string& note : plan.notes) {
@@ -481,19 +481,6 @@ Status AdminFolder::UpdateClients(const Manifest& before, const Manifest& manife
     }
   }
   return {};
-}
-
-Status AdminFolder::PlacePermit(const Machines& before, const Machines& machines,
-                                bool wants_permit) const {
-  if (!wants_permit || Exists(founded_path())) {
-    return DeletePermits(before);
-  }
-  const Path permit = FolderOf(machines.front()) / kPermitName;
-  if (!HasManifest()) {
-    return WritePrivateFile(permit, CreatePermitText(WallNow()));
-  }
-  const Path earlier = FolderOf(before.front()) / kPermitName;
-  return earlier != permit && Exists(earlier) ? Move(earlier, permit) : Status();
 }
 
 Status AdminFolder::DeletePermits(const Machines& machines) const {

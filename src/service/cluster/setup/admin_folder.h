@@ -65,17 +65,14 @@ class AdminFolder {
   bool HasManifest() const;
   Result<Manifest> ReadManifest() const;
 
-  // Creates the CAs if this is a new cluster, and writes all folders. A new cluster gets a permit
-  // if `wants_permit` is set. One that was not used yet moves to the first machine.
-  // It writes nothing if a change contradicts an edit.
-  Result<Notes> Initialize(Manifest manifest, bool wants_permit) const;
+  // Creates the CAs if this is a new cluster, and writes all folders. It writes nothing if a
+  // change contradicts an edit.
+  Result<Notes> Initialize(Manifest manifest) const;
   // Puts a new list into the manifest and into all folders that exist. It needs no CA key.
   Result<Notes> UpdateMachines(const Machines& machines) const;
   // Writes a machine's whole folder, with new certificates and the settings of `peers`.
   Result<Notes> WriteNewMachine(const Manifest& manifest, const Machine& machine,
                                 const std::vector<PeerSettings>& peers) const;
-  // Returns the settings in those folders of these machines that exist.
-  Result<std::vector<PeerSettings>> ReadSettings(const Machines& machines) const;
 
   // Fails if the machine's folder was written for another region than this, or has a region's keys
   // although `region` is empty, which stands for a witness.
@@ -87,7 +84,7 @@ class AdminFolder {
 
   // This file exists once the folder has seen its cluster run.
   Path founded_path() const { return path_ / "founded"; }
-  // Writes that file, and deletes the copies of the permit. Call it whenever the cluster is seen.
+  // Writes that file, and deletes old permits. Call it whenever the cluster is seen.
   Status RecordFounding(const Machines& machines) const;
 
  private:
@@ -96,8 +93,9 @@ class AdminFolder {
   Result<std::vector<std::string>> ListClients() const;
   // The root is also the administrator's profile for one of the regions.
   bool LendsProfileToRoot() const;
-  Status PlacePermit(const Machines& before, const Machines& machines, bool wants_permit) const;
   Status DeletePermits(const Machines& machines) const;
+  // Returns the settings in those folders of these machines that exist.
+  Result<std::vector<PeerSettings>> ReadSettings(const Machines& machines) const;
 
   // Returns the manifest from which the folders were last written. The operator may have changed
   // the other one since.

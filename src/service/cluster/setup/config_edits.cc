@@ -1,6 +1,7 @@
 #include "service/cluster/setup/config_edits.h"
 
 #include <algorithm>
+#include <array>
 #include <sstream>
 
 #include <absl/strings/str_join.h>
@@ -17,6 +18,8 @@ namespace holdfast::cluster {
 namespace {
 
 constexpr std::string_view kIdentityPrefix = "identity.";
+// Releases up to 0.4.0 wrote these into every machine's file. They have no effect.
+constexpr std::array kRetiredSettings = {"initial_feature_level", "cluster.permit_file"};
 
 struct ParsedConfig {
   TextMap values;
@@ -151,7 +154,10 @@ std::vector<std::string> DifferingKeys(const TextMap& one, const TextMap& other)
 }
 
 Result<TextMap> ParseSettings(const std::string& text) {
-  HF_ASSIGN_OR_RETURN(const ParsedConfig parsed, ParseConfig(text));
+  HF_ASSIGN_OR_RETURN(ParsedConfig parsed, ParseConfig(text));
+  for (const char* key : kRetiredSettings) {
+    parsed.values.erase(key);
+  }
   return parsed.values;
 }
 

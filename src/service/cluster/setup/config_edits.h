@@ -18,6 +18,7 @@ std::optional<std::string> FindText(const TextMap& map, const std::string& key);
 std::vector<std::string> DifferingKeys(const TextMap& one, const TextMap& other);
 
 // Maps keys such as "tls.cert" and "identity.billing.allow" to TOML values in a uniform spelling.
+// It leaves out the retired settings, so they count as no edit, and a rewritten text loses them.
 Result<TextMap> ParseSettings(const std::string& text);
 // Returns the text with exactly the settings `wanted`. An error names one that it cannot change.
 Result<std::string> RewriteSettings(std::string text, const TextMap& wanted);

@@ -47,6 +47,14 @@ TEST(ConfigEdits, TheListOfMachinesIsNoEdit) {
             "cluster.nodes = 3");
 }
 
+TEST(ConfigEdits, RetiredSettingsAreNoEdit) {
+  const std::string current = "a = 1\n[cluster]\n";
+  const std::string old = "a = 1\ninitial_feature_level = 'latest'\n[cluster]\npermit_file = 'p'\n";
+  EXPECT_EQ(*ParseSettings(old), *ParseSettings(current));
+  EXPECT_EQ(MergedOrError(current, old, current), current);
+  EXPECT_EQ(MergedOrError(old, old + "b = 2\n", current), current + "b = 2\n");
+}
+
 TEST(ConfigEdits, UpdatesOnlyGeneratedLines) {
   EXPECT_EQ(UpdateLines("a,b\n", "mine\n  a,b\r\n", "a,b,c\n"), "mine\n  a,b,c\r\n");
   EXPECT_EQ(UpdateLines("a,b\n", "a,b,c\n", "a,b,c\n"), "a,b,c\n");

@@ -30,6 +30,7 @@ Result<TextMap> ReadMachineFolder(const Path& folder) {
     for (const std::string& name : names) {
       paths.push_back(Path(kCredentialsName) / name);
     }
+    std::erase(paths, Path(kPermitName));
   }
   TextMap files;
   for (const Path& path : paths) {

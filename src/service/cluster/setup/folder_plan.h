@@ -21,7 +21,7 @@ struct FolderPlan {
   Result<std::vector<std::string>> MergeEdits(const std::string& base, const std::string& edited);
 };
 
-// Reads the configuration and the credentials, as far as they exist.
+// Reads the configuration and the credentials, as far as they exist. It leaves out an old permit.
 Result<TextMap> ReadMachineFolder(const Path& folder);
 
 }  // namespace holdfast::cluster

@@ -23,8 +23,7 @@ constexpr const char* kMachineConfig =
 data_dir = "data"
 audit_log = "audit.jsonl"{audit_limits}
 listen = "{listen}"
-http_listen = "{http_listen}"
-initial_feature_level = "latest"{batch_limit}
+http_listen = "{http_listen}"{batch_limit}
 {backups}
 [tls]
 cert = "credentials/api.pem"
@@ -38,8 +37,7 @@ cert = "credentials/node.pem"
 key = "credentials/node.key"
 
 [cluster]
-nodes = "{nodes}"
-permit_file = "{permit}"{timeouts}
+nodes = "{nodes}"{timeouts}
 
 [etcd]
 quota_bytes = "8GiB"
@@ -101,16 +99,16 @@ std::string MachineConfigText(const Manifest& manifest, const Machine& machine) 
                                            FormatDuration(ElectionTimeoutFor(manifest.round_trip)));
   const std::string host = IsOnLoopback(machine) ? machine.host : "0.0.0.0";
   const auto zone = manifest.zones.find(machine.name);
-  std::string text = fmt::format(
-      kMachineConfig, fmt::arg("name", machine.name),
-      fmt::arg("batch_limit", manifest.is_global() ? kGlobalBatchLimit : ""),
-      fmt::arg("timeouts", manifest.is_global() ? timeouts : ""),
-      fmt::arg("audit_limits", manifest.is_unattended ? kAuditLimits : ""),
-      fmt::arg("backups", manifest.is_unattended ? kBackups : ""),
-      fmt::arg("listen", machine.Address(Port::kClients, host)),
-      fmt::arg("http_listen", machine.Address(Port::kHttp, host)),
-      fmt::arg("zone", zone == manifest.zones.end() ? machine.name : zone->second),
-      fmt::arg("nodes", FormatMachines(manifest.machines)), fmt::arg("permit", kPermitName));
+  std::string text =
+      fmt::format(kMachineConfig, fmt::arg("name", machine.name),
+                  fmt::arg("batch_limit", manifest.is_global() ? kGlobalBatchLimit : ""),
+                  fmt::arg("timeouts", manifest.is_global() ? timeouts : ""),
+                  fmt::arg("audit_limits", manifest.is_unattended ? kAuditLimits : ""),
+                  fmt::arg("backups", manifest.is_unattended ? kBackups : ""),
+                  fmt::arg("listen", machine.Address(Port::kClients, host)),
+                  fmt::arg("http_listen", machine.Address(Port::kHttp, host)),
+                  fmt::arg("zone", zone == manifest.zones.end() ? machine.name : zone->second),
+                  fmt::arg("nodes", FormatMachines(manifest.machines)));
   if (!manifest.voters.empty()) {
     text += fmt::format(kRegionTable, manifest.region,
                         JoinAddresses(manifest.voters, Port::kEtcdClients),

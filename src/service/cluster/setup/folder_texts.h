@@ -13,6 +13,7 @@ namespace holdfast::cluster {
 // The names in a machine's folder.
 inline constexpr const char* kConfigName = "holdfast.toml";
 inline constexpr const char* kCredentialsName = "credentials";
+// Releases up to 0.4.0 wrote this file, and found a cluster if they see it. It is now only deleted.
 inline constexpr const char* kPermitName = "credentials/permit";
 
 // Where a role keeps its files when it runs as a service.

@@ -170,12 +170,10 @@ Status WriteServiceConfig(const Path& target, const std::string& text, const Own
 }
 
 Status RecordFolder(const Role& role) {
-  TextMap files = role.sources.folder;
-  files.erase(kPermitName);
-  for (const auto& [name, text] : files) {
+  for (const auto& [name, text] : role.sources.folder) {
     HF_RETURN_IF_ERROR(WritePrivateFile(Path(role.paths.config_folder) / kLastName / name, text));
   }
-  return RemoveFile(role.folder / kPermitName);
+  return {};
 }
 
 Status WriteRole(const Role& role, const Owner& owner) {
@@ -291,13 +289,6 @@ Result<Installation> InstallService(const Path& folder, bool start) {
     HF_RETURN_IF_ERROR(CheckFolder(role.folder, role.paths.data_directory));
   }
   const std::string earlier = FindUsedServer();
-  if (!earlier.empty() && Exists(folder / kPermitName)) {
-    return AlreadyExistsError(fmt::format(
-        "the server with the data in {} has granted fencing tokens, and this folder would found a "
-        "cluster that starts at 1 again; write the folders with --no-permit and migrate that "
-        "server, or stop it and move its data away",
-        earlier));
-  }
   for (Role& role : roles) {
     HF_RETURN_IF_ERROR(PlanRole(role));
   }

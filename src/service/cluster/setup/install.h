@@ -16,7 +16,7 @@ struct Installation {
 };
 
 // Needs root. It can be repeated with another copy of the folder, and keeps the data and the edits
-// on the machine. The permit moves out of the folder, so that it cannot be installed twice.
+// on the machine.
 Result<Installation> InstallService(const Path& folder, bool start);
 
 }  // namespace holdfast::cluster

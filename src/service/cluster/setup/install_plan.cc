@@ -47,7 +47,7 @@ Result<std::string> MergeCredential(const std::string& name, const InstallSource
   if (IsRenewalOf(own, wanted, now)) {
     return own;
   }
-  if (own == wanted || own == last || name == kPermitName || IsRenewalOf(wanted, own, now)) {
+  if (own == wanted || own == last || IsRenewalOf(wanted, own, now)) {
     return wanted;
   }
   if (has_tokens && (!last.empty() || HashesOnlyIn(wanted, own).empty())) {

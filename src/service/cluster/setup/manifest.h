@@ -27,9 +27,10 @@ struct Manifest {
   std::map<std::string, std::string> zones;  // A machine that is missing is a zone of its own.
   std::vector<std::string> aliases;          // More names under which clients reach the machines.
   std::vector<ClientIdentity> identities = {{kAdminName, "admin"}, {"prometheus", "reader"}};
-  std::uint64_t days = 365;   // How long a new certificate is valid.
-  bool hashes_tokens = true;  // It is false for the folders of release 0.3.0.
-  bool is_unattended = true;  // So is this. It turns on backups and the limits of the audit log.
+  std::uint64_t days = 365;  // How long a new certificate is valid.
+  // These two are false for the folders of release 0.3.0.
+  bool hashes_tokens = true;  // Without it, a token file is hashed only when it is new or changes.
+  bool is_unattended = true;  // It turns on backups and the limits of the audit log.
   // The hashes of the clients' tokens that the machines' folders have been given.
   std::set<std::string> issued_tokens;
   std::string location;  // The absolute path that the administrator's folder had then.

@@ -16,7 +16,7 @@ TokenHashes HashesOf(const std::string& list);
 std::string AddTokens(std::string list, const std::string& more, const TokenHashes& except);
 // A server refuses an empty list, so the last token gives way to a random one that nobody has.
 std::string RemoveTokens(const std::string& list, const TokenHashes& removed);
-// Replaces each token by its hash. Release 0.3.0 does not understand the result.
+// Replaces each token by its hash.
 std::string HashTokens(const std::string& list);
 
 }  // namespace holdfast::cluster

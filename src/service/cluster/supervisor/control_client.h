@@ -37,7 +37,6 @@ class ControlClient {
   Status RemoveMember(const Machine& through, std::uint64_t member_id);
   Result<MachineCertificates> GetCertificates(const Machine& machine);
   Status InstallCertificates(const Machine& machine, const MachineCertificates& certificates);
-  // These fail with kUnsupported if the machine runs release 0.3.0.
   Result<MachineSettings> GetSettings(const Machine& machine);
   Result<std::string> GetTokenMemory(const Machine& machine);
   Status ReplaceCredentials(const Machine& machine, const CredentialTexts& files);

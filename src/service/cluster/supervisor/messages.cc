@@ -129,7 +129,7 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_has_blocked_stream(report.has_blocked_stream);
   message.set_damage(report.damage);
   message.set_member_is_damaged(report.member_is_damaged);
-  message.set_checks_copies(report.checks_copies);
+  message.set_checks_copies(true);
   message.set_lacks_node_data(report.lacks_node_data);
   message.set_needs_restart(report.needs_restart);
   message.set_awaits_tier(report.awaits_tier);
@@ -169,7 +169,6 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.has_blocked_stream = message.has_blocked_stream();
   report.damage = message.damage();
   report.member_is_damaged = message.member_is_damaged();
-  report.checks_copies = message.checks_copies();
   report.lacks_node_data = message.lacks_node_data();
   report.needs_restart = message.needs_restart();
   report.awaits_tier = message.awaits_tier();

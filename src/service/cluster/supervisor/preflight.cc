@@ -26,7 +26,6 @@
 #include "common/process/program_path.h"
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/data_directory.h"
-#include "service/cluster/supervisor/permit.h"
 #include "service/cluster/supervisor/renewals.h"
 #include "service/core/checks.h"
 #include "service/journal/layout.h"
@@ -107,16 +106,6 @@ Status CheckDirectory(const MachineSetup& setup) {
                                        setup.config.data_dir, record->name, setup.self().name));
   }
   return {};
-}
-
-// The file will be deleted, so the setting must not name another one by mistake.
-Status CheckPermitFile(const std::string& path) {
-  const Result<std::string> text = Exists(path) ? ReadSmallFile(path) : std::string(kPermitLabel);
-  if (text.ok() && text->find(kPermitLabel) != std::string::npos) {
-    return {};
-  }
-  return InvalidArgument("cluster.permit_file", "a permit from `holdfast cluster init`",
-                         text.ok() ? path + " is not a permit" : text.error().message);
 }
 
 Result<std::string> ReadVersionOutput(const std::string& program) {
@@ -231,8 +220,8 @@ Result<MachineSetup> PrepareMachine(const server::Config& config) {
                 .ca = Absolute(config.node_ca),
                 .certificate = Absolute(config.node_cert),
                 .key = Absolute(config.node_key)};
-  HF_RETURN_IF_ERROR(core::First({CheckPermitFile(config.cluster_permit_file), CheckMachine(setup),
-                                  CheckDirectory(setup), CheckCertificates(setup)}));
+  HF_RETURN_IF_ERROR(
+      core::First({CheckMachine(setup), CheckDirectory(setup), CheckCertificates(setup)}));
   return setup;
 }
 

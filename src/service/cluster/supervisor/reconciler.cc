@@ -16,7 +16,6 @@
 #include "common/process/heartbeat.h"
 #include "common/storage/posix_file_system.h"
 #include "common/tls/certificates.h"
-#include "service/cluster/supervisor/permit.h"
 #include "service/cluster/supervisor/preflight.h"
 
 namespace holdfast::cluster {
@@ -115,7 +114,6 @@ Report InitialReport(const MachineSetup& setup) {
   report.instance = instance;
   report.version = fmt::format("{} ({})", HOLDFAST_VERSION, BuildCommit());
   report.configured = setup.configured;
-  report.checks_copies = true;
   return report;
 }
 
@@ -178,7 +176,9 @@ bool Reconciler::RunRound() {
   report.has_quorum = report.has_quorum && plan.run_member;
   shared_.Publish(report, BootNow());
 
-  const Status permit_deleted = plan.delete_permit ? DeletePermit() : Status();
+  if (plan.revoke_permit) {
+    shared_.RevokePermit();
+  }
   NoteFailedJoin(plan, *local);
   StopUnwanted(plan);
   Status done = TakeStep(plan, seen);
@@ -199,8 +199,7 @@ bool Reconciler::RunRound() {
   std::string problem = plan.problem;
   for (const std::string& failure : {join_failure_, with_remedy(local->damage),
                                      with_remedy(DescribeFailure("etcd", member_.state())),
-                                     done.ok() ? "" : done.error().message,
-                                     permit_deleted.ok() ? "" : permit_deleted.error().message}) {
+                                     done.ok() ? "" : done.error().message}) {
     problem = failure.empty() ? problem : failure;
   }
   SetProblem(std::move(problem), seen);
@@ -232,7 +231,7 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
   local.is_starting = !member_.is_wanted() && BootNow() - started_at_ < kAddressCheckTime;
   local.was_clone = is_clone_;
   const std::optional<std::string> granted = shared_.FindPermit(BootNow());
-  local.permit = ReadPermit(granted.has_value());
+  local.has_permit = granted.has_value();
   local.permit_volumes = granted.value_or("");
   // Reading these two in this order cannot miss data that the first run has written.
   local.is_first_run = member_.is_wanted() && member_.state().exits == 0;
@@ -246,21 +245,6 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
     HF_ASSIGN_OR_RETURN(volume_, directory_.KeepVolumeId(IsEmpty(local)));
   }
   return local;
-}
-
-Permit Reconciler::ReadPermit(bool is_granted) const {
-  if (!Exists(setup_.config.cluster_permit_file)) {
-    return is_granted ? Permit::kFromCommand : Permit::kNone;
-  }
-  const Result<std::string> text = ReadSmallFile(setup_.config.cluster_permit_file);
-  const bool is_valid = is_granted || (text.ok() && IsValidPermit(*text, WallNow()));
-  return is_valid ? Permit::kFile : Permit::kExpiredFile;
-}
-
-Status Reconciler::DeletePermit() {
-  shared_.RevokePermit();
-  const Status removed = RemoveFile(setup_.config.cluster_permit_file);
-  return removed.ok() ? removed : removed.error().WithContext("the permit must be used up");
 }
 
 Machines Reconciler::ChooseMachinesToAsk(const LocalFacts& local) {
@@ -421,9 +405,9 @@ Status Reconciler::InheritRevocations(const LocalFacts& local, const Observation
       continue;
     }
     const Result<std::string> text = ControlClient(channels_).GetTokenMemory(contact.machine);
-    if (!text.ok() && text.error().code != ErrorCode::kUnsupported) {
+    if (!text.ok()) {
       failure = text.error();
-    } else if (text.ok() && text->size() > longest.size() && auth::TokenMemory::Parse(*text).ok()) {
+    } else if (text->size() > longest.size() && auth::TokenMemory::Parse(*text).ok()) {
       longest = *text;
     }
   }

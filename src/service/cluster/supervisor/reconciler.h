@@ -43,13 +43,11 @@ class Reconciler {
   // Returns whether nothing is in progress, so that the next round can wait longer.
   bool RunRound();
   Result<LocalFacts> ReadLocalFacts();
-  Permit ReadPermit(bool is_granted) const;
   Machines ChooseMachinesToAsk(const LocalFacts& local);
   // Also fills in the status of this machine's member.
   Observation Observe(LocalFacts& local);
   // Returns the first view without a damaged value, or else the last one that could be read.
   std::optional<View> ReadView(const LocalFacts& local, const Machines& sources);
-  Status DeletePermit();
   void NoteFailedJoin(const StartupPlan& plan, const LocalFacts& local);
   void StopUnwanted(const StartupPlan& plan);
   Status TakeStep(const StartupPlan& plan, const Observation& seen);

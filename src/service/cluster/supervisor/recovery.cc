@@ -282,11 +282,7 @@ Result<ClusterRecoveryReport> Replace(const MachineSetup& setup, const DataDirec
   const DataDirectory prepared(directory.staging_path() / "new");
   options.directory = prepared.path();
   Result<ClusterRecoveryReport> report = Prepare(setup, directory, std::move(options), record);
-  const auto commit = [&]() -> Status {
-    HF_RETURN_IF_ERROR(RemoveFile(setup.config.cluster_permit_file));
-    return directory.CommitRecovery(prepared);
-  };
-  const Status done = report.ok() ? commit() : Status();
+  const Status done = report.ok() ? directory.CommitRecovery(prepared) : Status();
   static_cast<void>(RemoveAll(directory.staging_path()));  // Otherwise the next start does it.
   if (!report.ok()) {
     Error error = report.error();

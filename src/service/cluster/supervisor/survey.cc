@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <future>
-#include <utility>
 #include <vector>
 
 namespace holdfast::cluster {
@@ -61,12 +60,10 @@ Observation SurveyMachines(const Machines& machines, const ReportRequester& requ
   }
   const ClusterId cluster = newest->membership.cluster;
   RequestReports(Machines(newest->membership.machines), request, seen);
-  // The views of release 0.3.0 say nothing about the log and its copies, so they come last.
-  const auto rank = [](const View& view) { return std::pair(view.has_log, view.revision); };
   for (const Contact& contact : seen.contacts) {
     if (contact.report.has_value() && contact.report->view.has_value() &&
         contact.report->membership.cluster == cluster &&
-        (!seen.view.has_value() || rank(*contact.report->view) > rank(*seen.view))) {
+        (!seen.view.has_value() || contact.report->view->revision > seen.view->revision)) {
       seen.view = contact.report->view;
     }
   }
