@@ -9,7 +9,7 @@ bench/clients/fleet.go. All other options go to `holdfast bench capacity`, for e
 
     ./dev bench fleet --fleet 20000 --trials kill,freeze,restart --times 3
     ./dev bench fleet --fleet 5000 --balancer
-    ./dev bench fleet --fleet 8000 --clients go --library 4d96184d --server OLD/holdfast
+    ./dev bench fleet --fleet 8000 --clients go --library f121e129 --server OLD/holdfast
     ./dev bench fleet --fleet 8000 --clients etcd
 """
 

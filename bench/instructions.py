@@ -7,15 +7,14 @@ usage: bench/instructions.py BUILD_DIRECTORY
 
 `locks` pipelines 64 locks over RESP, each under a new name. `shared` instead takes shared locks of one name that has
 10,000 other holders, and `semaphore` adds a limit, so that each hold has a slot. Compare those two with `reused`, which
-takes exclusive locks of the same 64 names in each round, at the same feature level.
+takes exclusive locks of the same 64 names in each round.
 
 `http` and `https` send one request for a lock on each of 64 connections before they read the responses, and `allow` and
-`allow-tls` do the same with /v1/allow. `allow-month` has a monthly window instead of a token bucket, and runs at the
-latest feature level, which counts its usage. `allow-resp` pipelines 64 decisions over RESP, and `take` has 64 in one
-request to /v1/quota/take.
+`allow-tls` do the same with /v1/allow. `allow-month` has a monthly window instead of a token bucket, and counts its
+usage. `allow-resp` pipelines 64 decisions over RESP, and `take` has 64 in one request to /v1/quota/take.
 
 `file-token` is `http` with the token of the only identity in the configuration file, and `log-token` with that of one
-of 10,000 identities in the log. Both run at the latest feature level.
+of 10,000 identities in the log.
 
 Each server runs under callgrind (Debian's valgrind), which counts all of its threads, but not the kernel.
 Counting starts after a warm-up. Timer-driven work is counted too, so compare two builds on a
@@ -238,21 +237,20 @@ class Load(NamedTuple):
 
 
 HOLDFAST = ["holdfast", "server", "--log-level", "error", "--listen"]
-AT_LATEST_LEVEL = ["holdfast", "server", "--set", "initial_feature_level=latest", *HOLDFAST[2:]]
-RESP_AT_LATEST_LEVEL = [*HOLDFAST, API_ADDRESS, "--set", "initial_feature_level=latest", "--resp"]
+WITH_RESP = [*HOLDFAST, API_ADDRESS, "--resp"]
 LOADS = {
-    "locks": Load(locks, [*HOLDFAST, API_ADDRESS, "--resp"]),
-    "reused": Load(functools.partial(locks, pattern="lock/reuse{i}"), RESP_AT_LATEST_LEVEL),
-    "shared": Load(shared_locks, RESP_AT_LATEST_LEVEL),
-    "semaphore": Load(functools.partial(shared_locks, options=f"LIMIT {2 * OTHER_HOLDERS}"), RESP_AT_LATEST_LEVEL),
+    "locks": Load(locks, WITH_RESP),
+    "reused": Load(functools.partial(locks, pattern="lock/reuse{i}"), WITH_RESP),
+    "shared": Load(shared_locks, WITH_RESP),
+    "semaphore": Load(functools.partial(shared_locks, options=f"LIMIT {2 * OTHER_HOLDERS}"), WITH_RESP),
     "http": Load(http_locks, HOLDFAST, rounds=50),
     "https": Load(http_locks, HOLDFAST, rounds=50, tls=True),
-    "file-token": Load(http_locks, AT_LATEST_LEVEL, rounds=200, has_admin=True),
-    "log-token": Load(http_locks_of_logged_identity, AT_LATEST_LEVEL, rounds=200, has_admin=True),
+    "file-token": Load(http_locks, HOLDFAST, rounds=200, has_admin=True),
+    "log-token": Load(http_locks_of_logged_identity, HOLDFAST, rounds=200, has_admin=True),
     "allow": Load(allow, HOLDFAST, rounds=100),
     "allow-tls": Load(allow, HOLDFAST, rounds=100, tls=True),
-    "allow-month": Load(functools.partial(allow, limit="--limit 100000/month"), AT_LATEST_LEVEL, rounds=100),
-    "allow-resp": Load(allow_over_resp, [*HOLDFAST, API_ADDRESS, "--resp"], rounds=500),
+    "allow-month": Load(functools.partial(allow, limit="--limit 100000/month"), HOLDFAST, rounds=100),
+    "allow-resp": Load(allow_over_resp, WITH_RESP, rounds=500),
     "take": Load(take, HOLDFAST, rounds=500),
     "orders": Load(orders, ["holdfast-orders", "serve", "--listen"]),
     "puts": Load(puts, ["holdfast-dynamodb", "--listen"]),

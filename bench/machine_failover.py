@@ -67,6 +67,7 @@ def main() -> int:
         cluster = machines.Cluster(options.keep or folder, *machines.RESP, *(f"--set={each}" for each in options.set))
         try:
             cluster.deploy("abc")
+            cluster.found()
             probers = [cluster.prober(name) for name in cluster.wait_healthy()]
             held = cluster.json("acquire", "held", "--ttl", "10m")["lease_id"]
             for case in options.case or CASES:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what plans and usage cost a single server at the latest feature level.
+"""Measures what plans and usage cost a single server.
 
 keys     The resident memory of a key without a plan, in its first window and in the next one.
 month    The same in a monthly pool, before the key has a closed period.
@@ -31,7 +31,7 @@ Json = dict[str, Any]
 @contextlib.contextmanager
 def running(binary: str, folder: str) -> Iterator[Server]:
     with tempfile.TemporaryDirectory(dir=folder) as place:
-        server = Server(binary, place, "initial_feature_level=latest")
+        server = Server(binary, place)
         try:
             yield server
         finally:

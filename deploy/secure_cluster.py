@@ -338,22 +338,10 @@ class ClusterGenerator(Generator):
     def __init__(self, options: argparse.Namespace, cluster: Cluster) -> None:
         super().__init__(options)
         self.cluster = cluster
-        self.sets_level = self.may_set("sets_level")
-        self.is_unattended = self.may_set("unattended")
-
-    def may_set(self, key: str) -> bool:
-        """The nodes of an earlier release's directory may still run that release, which refuses newer settings."""
-        if not (self.root / MANIFEST).exists():
-            return True
-        try:
-            return json.loads((self.root / MANIFEST).read_text("utf-8"))[key] is True
-        except (ValueError, KeyError, TypeError):
-            return False
 
     def run(self) -> None:
         manifest = {"etcd": client_urls(self.cluster.members),
-                    "users": [node.etcd_user for node in self.cluster.nodes],
-                    "sets_level": self.sets_level, "unattended": self.is_unattended}
+                    "users": [node.etcd_user for node in self.cluster.nodes]}
         write(self.root / MANIFEST, json.dumps(manifest, indent=2) + "\n", replace=True)
         for name in AUTHORITIES:
             self.ensure_authority(name)
@@ -409,16 +397,17 @@ scrape_configs:
             return json.dumps(str(folder.resolve() / Path(installed).name) if self.local else installed,
                               ensure_ascii=False)
 
-        level = 'initial_feature_level = "latest"\n' if self.sets_level else ""
-        limits = ('audit_file_bytes = "32MiB"\naudit_keep_bytes = "2GiB"\naudit_keep_for = "365d"\n'
-                  f'backup.dir = {path("/var/lib/holdfast/backups")}\n') if self.is_unattended else ""
         # Debian's package starts a single server in /var/lib/holdfast/data when it is installed.
         text = f"""\
 data_dir = {path("/var/lib/holdfast/node")}
 audit_log = {path("/var/log/holdfast/audit.jsonl")}
-{limits}listen = "{node.endpoint(7420)}"
+audit_file_bytes = "32MiB"
+audit_keep_bytes = "2GiB"
+audit_keep_for = "365d"
+backup.dir = {path("/var/lib/holdfast/backups")}
+listen = "{node.endpoint(7420)}"
 http_listen = "{node.endpoint(7422)}"
-{level}
+
 [tls]
 cert = {path("/etc/holdfast/api.pem")}
 key = {path("/etc/holdfast/api.key")}

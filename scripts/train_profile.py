@@ -40,8 +40,7 @@ def serve(holdfast: pathlib.Path, folder: pathlib.Path, settings: str) -> Iterat
     """Yields the main address and that of RESP."""
     folder.mkdir()
     config, log = folder / "holdfast.toml", folder / "log"
-    config.write_text('data_dir = "data"\nlisten = "127.0.0.1:0"\nresp_listen = "127.0.0.1:0"\n'
-                      f'initial_feature_level = "latest"\n{settings}', "utf-8")
+    config.write_text('data_dir = "data"\nlisten = "127.0.0.1:0"\nresp_listen = "127.0.0.1:0"\n' + settings, "utf-8")
     with log.open("wb") as output, subprocess.Popen([holdfast, "server", "--config", config], cwd=folder,
                                                     env=ENVIRONMENT, stderr=output) as server:
         try:

@@ -56,9 +56,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            # A new cluster gets every feature of the image. An existing one keeps its level.
-            - name: HOLDFAST_INITIAL_FEATURE_LEVEL
-              value: latest
             - name: HOLDFAST_BACKUP_DIR
               value: /var/lib/holdfast/backups
           command: [holdfast, server]

@@ -14,8 +14,7 @@ fullnameOverride: ""
 image:
   # The image is in no public registry. Push it to yours, and name that repository here.
   repository: holdfast
-  # By default, the chart's appVersion. The chart recognizes a release up to 0.3.0 only by this tag. Its Jobs then use
-  # the default one.
+  # By default, the chart's appVersion.
   tag: ""
   # Pins the image, as in "sha256:...". The tag then only labels it.
   digest: ""
@@ -24,8 +23,7 @@ image:
   pullSecrets: []
 
 # Lets servers run without TLS or without identities. Use it only for a trial. Anonymous clients have the role user,
-# but the command line in a server's own pod is an administrator. With image.tag or image.digest, that also needs
-# local_admin: true in server.settings, which release 0.2.0 does not know.
+# but the command line in a server's own pod is an administrator.
 insecure: false
 
 # The certificate of the API. A cluster with the built-in etcd generates and renews one by default. Over an external
@@ -83,9 +81,6 @@ cluster:
   # Its CA must sign nothing else. The certificate must be valid for both servers and clients, and have the DNS names
   # holdfast-node and *.NAME-pods.NAMESPACE.svc.
   tlsSecretName: ""
-  # The feature level of a new cluster: a number, or latest for the highest one that the image supports. It never
-  # changes an existing cluster. Images up to release 0.2.0 ignore it.
-  initialFeatureLevel: latest
 
 # Except for quotaBytes, these values are for an external etcd.
 etcd:

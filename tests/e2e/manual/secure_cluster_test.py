@@ -96,14 +96,6 @@ class SecureCluster(harness.TestCase):
                          {name for name in before if before[name] != after[name]})
         self.assertEqual(before["clients/admin/token"] + after["clients/admin/token"], after["nodes/n1/admin.token"])
 
-    def test_only_a_new_directory_sets_the_initial_level(self):
-        self.create(*MACHINES)
-        self.assertIn('initial_feature_level = "latest"', self.files()["nodes/n1/holdfast.toml"])
-        (self.root / "cluster.json").write_text('{"etcd": "https://192.0.2.11:2379", "users": []}')  # As in 0.2.0.
-        for _ in range(2):
-            self.create(*MACHINES)
-            self.assertNotIn("initial_feature_level", self.files()["nodes/n1/holdfast.toml"])
-
     def test_existing_files_that_do_not_fit(self):
         self.create(*MACHINES)
         self.assert_rejects(65, "api.pem is not valid for 192.0.2.99", "create", *MACHINES[:3], "n1=192.0.2.99")

@@ -11,7 +11,7 @@ args:
   - --socket-mode=666
   - --data-dir=/var/lib/holdfast/agent
   # On an address that other machines reach, this serves metrics, health checks and rate limits, but no locks.
-  - --http={{ include "holdfast.anyHost" . }}:7440
+  - --http=[::]:7440
   - {{ printf "--endpoints=%s" (join "," $agent.endpoints) | quote }}
   {{- if $agent.caSecretName }}
   - --ca=/etc/holdfast/ca/ca.crt

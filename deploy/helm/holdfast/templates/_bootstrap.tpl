@@ -47,13 +47,7 @@ spec:
     - {name: tmp, emptyDir: {medium: Memory}}
   containers:
     - name: bootstrap
-      {{- if include "holdfast.hasOldImage" . }}
-      # The servers' image does not have this command.
-      image: {{ printf "%s:%s" .Values.image.repository .Chart.AppVersion | quote }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
-      {{- else }}
       {{- include "holdfast.image" . | nindent 6 }}
-      {{- end }}
       resources:
         requests: {cpu: 50m, memory: 64Mi}
         limits: {cpu: 500m, memory: 256Mi}

@@ -39,11 +39,6 @@ image: {{ list (printf "%s:%s" .Values.image.repository $tag) .Values.image.dige
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end -}}
 
-{{/* Whether the tag names a release up to 0.3.0. */}}
-{{- define "holdfast.hasOldImage" -}}
-{{- if regexMatch "^v?0[.][1-3][.]" (toString .Values.image.tag) }}yes{{ end -}}
-{{- end -}}
-
 {{/* OpenShift assigns the user and the group itself, and refuses pods that ask for others. */}}
 {{- define "holdfast.isOpenShift" -}}
 {{- $openshift := (.Values.global).openshift -}}

@@ -11,23 +11,18 @@
 {{- toJson $flat -}}
 {{- end -}}
 
-{{/* The host that stands for IPv4 and IPv6. On a kernel without IPv6, releases up to 0.3.0 cannot listen on it. */}}
-{{- define "holdfast.anyHost" -}}
-{{- include "holdfast.hasOldImage" . | empty | ternary "[::]" "0.0.0.0" -}}
-{{- end -}}
-
 {{/* The configuration file of the servers. A JSON string, list of strings or boolean is also valid TOML. */}}
 {{- define "holdfast.config" -}}
 {{- $tls := include "holdfast.tlsSecret" . -}}
 data_dir = "/var/lib/holdfast/data"
 listen = "0.0.0.0:7420"
-http_listen = "{{ include "holdfast.anyHost" . }}:7422"
+http_listen = "[::]:7422"
 insecure = {{ .Values.insecure }}
-{{- if and .Values.insecure (not (or (include "holdfast.operator" .) .Values.auth.identities .Values.image.tag .Values.image.digest)) }}
+{{- if and .Values.insecure (not (or (include "holdfast.operator" .) .Values.auth.identities)) }}
 local_admin = true
 {{- end }}
 {{- if .Values.server.resp }}
-resp_listen = "{{ include "holdfast.anyHost" . }}:7421"
+resp_listen = "[::]:7421"
 resp_tls = {{ not (empty $tls) }}
 {{- end }}
 {{- if $tls }}
@@ -106,7 +101,7 @@ allow = [
 {{- define "holdfast.configChecksum" -}}
 {{- $identities := include "holdfast.identityTables" . -}}
 {{- $reloads := dig "reload_identities" true (include "holdfast.settings" . | fromJson) | toString | eq "true" -}}
-{{- if and $reloads (not (include "holdfast.hasOldImage" .)) }}{{ $identities = empty $identities | toString }}{{ end -}}
+{{- if $reloads }}{{ $identities = empty $identities | toString }}{{ end -}}
 {{- print (include "holdfast.config" .) $identities | sha256sum -}}
 {{- end -}}
 
@@ -115,7 +110,7 @@ allow = [
 {{- include "holdfast.hasOwnEtcd" . | empty | ternary 0 (dig "stopDelaySeconds" 600 .Values.cluster) | int -}}
 {{- end -}}
 
-{{/* Settings that are newer than 0.3.0. The pods of an older image would refuse them in the configuration file. */}}
+{{/* The value of HOLDFAST_DEFAULTS. The configuration file and server.settings override it. */}}
 {{- define "holdfast.defaults" -}}
 reload_identities=true
 {{- if include "holdfast.hasOwnEtcd" . }}

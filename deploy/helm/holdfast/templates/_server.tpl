@@ -53,13 +53,8 @@ spec:
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
-        # An older image ignores these variables, but would refuse the settings in its configuration.
         - {name: HOLDFAST_BACKUP_DIR, value: /var/lib/holdfast/backups}
         - {name: HOLDFAST_DEFAULTS, value: {{ include "holdfast.defaults" . | quote }}}
-        {{- if and $cluster .Values.cluster.initialFeatureLevel }}
-        - name: HOLDFAST_INITIAL_FEATURE_LEVEL
-          value: {{ include "holdfast.text" .Values.cluster.initialFeatureLevel | quote }}
-        {{- end }}
         {{- if $ownEtcd }}
         # With these, `kubectl exec` runs the command line without flags.
         - {name: HOLDFAST_ENDPOINTS, value: "{{ include "holdfast.host" . }}:7420"}
