@@ -274,11 +274,8 @@ groups:
             Its log and holdfast status give the reason.
             See docs/operating/alerts.md#holdfastnodefailed
 
-      # Older releases do not report how many nodes are expected. For them, the rule uses the highest number seen.
       - alert: HoldfastNodeMissing
-        expr: |
-          holdfast_nodes_alive < holdfast_nodes_expected
-            or holdfast_nodes_alive < max_over_time(holdfast_nodes_alive[30d]) unless holdfast_nodes_expected
+        expr: holdfast_nodes_alive < holdfast_nodes_expected
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -375,6 +372,37 @@ groups:
           description: >-
             Run holdfast doctor, which names the remedy.
             See docs/operating/alerts.md#holdfastidentityfiles
+
+      # This alarm is normal during a rolling upgrade, so the rule leaves time for one.
+      - alert: HoldfastUpgradeUnfinished
+        expr: holdfast_alarms{code="FEATURE_LEVEL_HELD_BACK"} > 0
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports a node that keeps the cluster from finishing its upgrade."
+          description: >-
+            Run holdfast doctor, which names the node. Upgrade it, or remove it if it is gone.
+            See docs/operating/alerts.md#holdfastupgradeunfinished
+
+      - alert: HoldfastUpgradeBackupFailed
+        expr: holdfast_alarms{code="UPGRADE_BACKUP_FAILED"} > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot take the backup that precedes the end of an upgrade."
+          description: >-
+            Run holdfast doctor, which gives the error. The service keeps running.
+            See docs/operating/alerts.md#holdfastupgradebackupfailed
+
+      - alert: HoldfastNodeTooOld
+        expr: holdfast_alarms{code="NODE_TOO_OLD"} > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} reports a node whose release is too old for the cluster."
+          description: >-
+            Run holdfast doctor, which names the node and the remedy.
+            See docs/operating/alerts.md#holdfastnodetooold
 
       - alert: HoldfastNodeNameInUse
         expr: max_over_time(holdfast_alarms{code="NODE_NAME_IN_USE"}[10m]) > 0

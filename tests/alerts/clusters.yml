@@ -51,13 +51,12 @@ tests:
       - {eval_time: 60m, alertname: HoldfastTakeovers, exp_alerts: []}
 
   - interval: 1m
-    name: a node was removed on purpose, another cluster misses one from the first day on, a third one is of an older release
+    name: a node was removed on purpose, and another cluster misses one from the first day on
     input_series:
       - {series: 'holdfast_nodes_alive{job="holdfast",cluster="a",instance="a0"}', values: '3x30 2x60'}
       - {series: 'holdfast_nodes_expected{job="holdfast",cluster="a",instance="a0"}', values: '3x40 2x50'}
       - {series: 'holdfast_nodes_alive{job="holdfast",cluster="b",instance="b0"}', values: '2x60 3x30'}
       - {series: 'holdfast_nodes_expected{job="holdfast",cluster="b",instance="b0"}', values: '3x90'}
-      - {series: 'holdfast_nodes_alive{job="holdfast",cluster="c",instance="c0"}', values: '3x20 2x2 3x20 2x48'}
       - {series: 'holdfast_nodes_alive{job="holdfast",instance="single"}', values: '1x90'}
     alert_rule_test:
       - eval_time: 28m
@@ -68,9 +67,7 @@ tests:
         exp_alerts:
           - {exp_labels: {severity: ticket, job: holdfast, cluster: a, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}
           - {exp_labels: {severity: ticket, job: holdfast, cluster: b, instance: b0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}
-      - eval_time: 80m
-        alertname: HoldfastNodeMissing
-        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, cluster: c, instance: c0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}]
+      - {eval_time: 80m, alertname: HoldfastNodeMissing, exp_alerts: []}
 
   - interval: 1m
     name: a node that failed
@@ -219,3 +216,24 @@ tests:
         alertname: HoldfastNodeNameInUse
         exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0, code: NODE_NAME_IN_USE}, exp_annotations: {summary: "Another process uses the node name of a0.", description: "Give each node its own node.name. See docs/operating/alerts.md#holdfastnodenameinuse"}}]
       - {eval_time: 100m, alertname: HoldfastNodeNameInUse, exp_alerts: []}
+
+  - interval: 1m
+    name: cluster a upgrades within an hour, b forgets a node, c cannot take its backup, and d has a node that is too old
+    input_series:
+      - {series: 'holdfast_alarms{job="holdfast",instance="a0",code="FEATURE_LEVEL_HELD_BACK"}', values: '2x30 1x30 0x340'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="b0",code="FEATURE_LEVEL_HELD_BACK"}', values: '2x30 1x370'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="c0",code="UPGRADE_BACKUP_FAILED"}', values: '1x20 0x20'}
+      - {series: 'holdfast_alarms{job="holdfast",instance="d0",code="NODE_TOO_OLD"}', values: '2x20 0x20'}
+    alert_rule_test:
+      - {eval_time: 50m, alertname: HoldfastUpgradeUnfinished, exp_alerts: []}
+      - eval_time: 390m
+        alertname: HoldfastUpgradeUnfinished
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: b0, code: FEATURE_LEVEL_HELD_BACK}, exp_annotations: {summary: "b0 reports a node that keeps the cluster from finishing its upgrade.", description: "Run holdfast doctor, which names the node. Upgrade it, or remove it if it is gone. See docs/operating/alerts.md#holdfastupgradeunfinished"}}]
+      - eval_time: 15m
+        alertname: HoldfastUpgradeBackupFailed
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: c0, code: UPGRADE_BACKUP_FAILED}, exp_annotations: {summary: "c0 cannot take the backup that precedes the end of an upgrade.", description: "Run holdfast doctor, which gives the error. The service keeps running. See docs/operating/alerts.md#holdfastupgradebackupfailed"}}]
+      - {eval_time: 30m, alertname: HoldfastUpgradeBackupFailed, exp_alerts: []}
+      - eval_time: 5m
+        alertname: HoldfastNodeTooOld
+        exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: d0, code: NODE_TOO_OLD}, exp_annotations: {summary: "d0 reports a node whose release is too old for the cluster.", description: "Run holdfast doctor, which names the node and the remedy. See docs/operating/alerts.md#holdfastnodetooold"}}]
+      - {eval_time: 30m, alertname: HoldfastNodeTooOld, exp_alerts: []}

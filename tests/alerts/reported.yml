@@ -14,6 +14,7 @@ tests:
     name: a node has been dead for two days
     input_series:
       - {series: 'holdfast_nodes_alive{job="holdfast",instance="a0"}', values: '3x60 2x2900'}
+      - {series: 'holdfast_nodes_expected{job="holdfast",instance="a0"}', values: '3x2961'}
     alert_rule_test:
       - {eval_time: 12h, alertname: HoldfastNodeMissing, exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}]}
       - {eval_time: 48h, alertname: HoldfastNodeMissing, exp_alerts: [{exp_labels: {severity: ticket, job: holdfast, instance: a0}, exp_annotations: {summary: "Only 2 nodes of the cluster are alive.", description: "A node is down or cannot reach etcd. See docs/operating/alerts.md#holdfastnodemissing"}}]}
