@@ -1,31 +1,35 @@
-"""Upgrades a cluster, a single server and their agents from the previous release to the tarball, under load.
+"""Upgrades a cluster, regions, a single server and their agents from the previous release, under load.
 
-`./dev release --test` runs this. It needs that release's program in HOLDFAST_PREVIOUS. The clients keep that release.
+`./dev release --test` runs this with the tarball. It needs that release's program in HOLDFAST_PREVIOUS. The clients
+keep that release.
 """
 
 import contextlib
 import http.client
 import json
 import os
+import pathlib
 import signal
 import threading
 import time
+import urllib.request
 from unittest import mock
 
-from lib import ageing, agents, cluster, harness, release
-from lib.kubernetes import Leases, holder_of, lease
+from lib import ageing, agents, cluster, harness, lock_calls, regions, release
 from lib.release import identity_of, output_of
 
 RATE, BURST = 100, 50
-EXIT_UNSUPPORTED = 64
+PREVIOUS_LEVEL, CURRENT_LEVEL = 7, 8  # The highest feature level of each release.
 PREVIOUS = CURRENT = ""
 
 
 def setUpModule():
     global PREVIOUS, CURRENT
-    prefix = release.module_folder()
-    output_of("sh", release.files("tarball") / "install.sh", "--prefix", prefix)
-    PREVIOUS, CURRENT = os.environ["HOLDFAST_PREVIOUS"], str(prefix / "bin/holdfast")
+    PREVIOUS, CURRENT = os.environ["HOLDFAST_PREVIOUS"], harness.BINARY
+    if "HOLDFAST_RELEASE" in os.environ:
+        prefix = release.module_folder()
+        output_of("sh", release.files("tarball") / "install.sh", "--prefix", prefix)
+        CURRENT = str(prefix / "bin/holdfast")
 
 
 class Load(threading.Thread):
@@ -65,10 +69,29 @@ def take_turn(agent):
     return int(grant["fencing_token"])
 
 
-def highest_level(service):
-    """Returns the highest feature level that the program of the leader supports, which its refusal names."""
-    refusal = service.json("feature-level", "1000", code=EXIT_UNSUPPORTED)["error"]
-    return int(refusal["limit"].removeprefix("1 to "))
+def take_turn_at(locks):
+    """Does the same at a node."""
+    grant = locks.call("acquire", "shared", ttl="5s", wait="5s").get("granted")
+    if grant is None:
+        return None
+    locks.release("shared", grant)
+    return int(grant["fencing_token"])
+
+
+def status_of(node):
+    with urllib.request.urlopen(f"http://{node.address}/v1/status", timeout=harness.DEADLINE) as response:
+        return json.load(response)
+
+
+def is_ready(node):
+    with contextlib.closing(http.client.HTTPConnection(node.address, timeout=harness.DEADLINE)) as connection:
+        connection.request("GET", "/readyz")
+        return connection.getresponse().status == 200
+
+
+def held_back_by(node):
+    """Returns the names of the nodes for which this one has the alarm."""
+    return {alarm["subject"] for alarm in status_of(node)["alarms"] if alarm["code"] == "FEATURE_LEVEL_HELD_BACK"}
 
 
 class UnderLoad(agents.TestCase):
@@ -78,31 +101,37 @@ class UnderLoad(agents.TestCase):
         super().setUp()
         self.enterContext(mock.patch.object(harness, "BINARY", PREVIOUS))
         self.assertNotEqual(identity_of(PREVIOUS), identity_of(CURRENT))
+        self.holders, self.turns, self.quota, self.other_loads = [], [], [], []
 
     def start_load(self, service, endpoints):
+        """It needs only feature level 1."""
         self.service = service
-        self.previous_level = highest_level(service)
-        service.json("feature-level", str(self.previous_level))
         self.facts = ageing.age(service)
-        service.json("quota", "create", "before", "--mode", "central", "--per-key", "--rate", "1/h")
         service.json("namespace", "set", "default", "--lock-delay", "0s")
-        service.json("quota", "create", "api", "--rate", f"{RATE}/s", "--burst", str(BURST), "--regions", "eu,us")
-        self.agents = [self.agent(endpoints, "--region", region, "--state-dir", self.path(region),
+        self.agents = [self.agent(endpoints, "--region", region, "--data-dir", self.path(region),
                                   "--http", f"127.0.0.1:{harness.free_port()}", name=region) for region in ("eu", "us")]
         self.verify = harness.Background(["verify", "--endpoints", endpoints, "--duration", "10m", "--quiet",
                                           "--clients", "4", "--history", self.path("history"), "-o", "json"])
         self.addCleanup(self.verify.close)
-        self.holders = []
-        for number, address in enumerate((endpoints, *(agent.address for agent in self.agents))):
-            holder = harness.Background(["lock", f"held/{number}", "--ttl", "15s", "--endpoints", address, "--",
-                                         "sh", "-c", "echo $HOLDFAST_FENCING_TOKEN; exec tail -f /dev/null"])
-            self.addCleanup(holder.close)
-            holder.wait_line(bool, "a grant")
-            self.holders.append(holder)
+        for address in (endpoints, *(agent.address for agent in self.agents)):
+            self.hold(address, "default")
         self.turns = [self.repeat(lambda agent=agent: take_turn(agent)) for agent in self.agents]
+        self.wait_for_progress()
+
+    def start_quota_load(self):
+        self.service.json("quota", "create", "before", "--mode", "central", "--per-key", "--rate", "1/h")
+        self.service.json("quota", "create", "api", "--rate", f"{RATE}/s", "--burst", str(BURST), "--regions", "eu,us")
         self.quota = [self.repeat(lambda agent=agent: post(agent, "/v1/allow", pool="api")) for agent in self.agents]
         self.wait_for_progress()
         self.assertTrue(post(self.agents[0], "/v1/allow", pool="before", key="a"))
+
+    def hold(self, address, namespace):
+        lock = (f"held/{len(self.holders)}", "-n", namespace)
+        holder = harness.Background(["lock", *lock, "--ttl", "15s", "--endpoints", address, "--",
+                                     "sh", "-c", "echo $HOLDFAST_FENCING_TOKEN; exec tail -f /dev/null"])
+        self.addCleanup(holder.close)
+        holder.wait_line(bool, "a grant")
+        self.holders.append((lock, holder))
 
     def repeat(self, attempt):
         load = Load(attempt)
@@ -110,7 +139,7 @@ class UnderLoad(agents.TestCase):
         return load
 
     def wait_for_progress(self):
-        loads = self.turns + self.quota
+        loads = self.turns + self.quota + self.other_loads
         goals = [len(load.successes) + 100 for load in loads]
         harness.wait_until(lambda: all(len(load.successes) >= goal for load, goal in zip(loads, goals)),
                            lambda: f"{goals} in {[len(load.successes) for load in loads]}\n{self.service.logged()}")
@@ -120,12 +149,33 @@ class UnderLoad(agents.TestCase):
         with mock.patch.object(harness, "BINARY", program):
             process.start()
 
-    def upgrade_agents_and_level(self):
+    def upgrade_node(self, node):
+        """Like a rollout of Kubernetes, it goes on once the node is ready."""
+        self.replace(node, CURRENT)
+        harness.wait_until(lambda: is_ready(node), self.service.logged)
+        status = node.json("status")
+        self.assertEqual((status["version"], status["build"]), identity_of(CURRENT))
+        self.wait_for_progress()
+
+    def levels(self, nodes):
+        return {status_of(node)["feature_level"] for node in nodes}
+
+    def wait_for_level(self, nodes, level):
+        harness.wait_until(lambda: self.levels(nodes) == {level},
+                           lambda: f"level {level}, and not {self.levels(nodes)}\n{self.service.logged()}")
+
+    def assert_backup_preceded_the_rise(self, folder):
+        """The previous release must be able to restore it."""
+        backups = list(pathlib.Path(folder).rglob("*.kept"))
+        self.assertTrue(backups, self.service.logged())
+        self.facts.check_backup(str(backups[0]))
+
+    def upgrade_agents(self):
         for agent in self.agents:
             self.replace(agent, CURRENT)
             self.wait_for_progress()
         with mock.patch.object(harness, "BINARY", CURRENT):
-            self.service.json("feature-level", str(highest_level(self.service)))
+            self.service.json("feature-level", str(CURRENT_LEVEL))
             self.service.json("quota", "create", "users", "--mode", "central", "--per-key", "--rate", "1/h")
         decisions = [bool(post(agent, "/v1/allow", pool="users", key="a")) for agent in self.agents]
         self.assertEqual(decisions, [True, False])
@@ -134,11 +184,11 @@ class UnderLoad(agents.TestCase):
         self.wait_for_progress()
 
     def stop_and_check_load(self):
-        for load in self.turns + self.quota:
+        for load in self.turns + self.quota + self.other_loads:
             load.stop()
-        for number, holder in enumerate(self.holders):
-            self.assertIsNone(holder.process.poll(), f"holder {number} lost its lock")
-            described = self.service.json("describe", f"held/{number}")
+        for lock, holder in self.holders:
+            self.assertIsNone(holder.process.poll(), f"the holder of {lock} lost its lock")
+            described = self.service.json("describe", *lock)
             self.assertEqual(described["holder"]["fencing_token"], holder.lines[0])
             holder.send(signal.SIGTERM)
             holder.wait()
@@ -175,77 +225,140 @@ class UnderLoad(agents.TestCase):
 
 
 class RollingUpgrade(UnderLoad):
-    def test_the_leader_first(self):
-        self.upgrade_nodes_then_agents_then_the_feature_level(leader_first=True)
-
-    def test_the_leader_last(self):
-        self.upgrade_nodes_then_agents_then_the_feature_level(leader_first=False)
-
-    def upgrade_nodes_then_agents_then_the_feature_level(self, leader_first):
-        nodes = self.enterContext(contextlib.closing(cluster.Cluster(*ageing.SHORT_LOG)))
+    def start_cluster(self, level):
+        """Returns the leader, and then the standbys. From its next start, each node takes backups."""
+        nodes = self.enterContext(contextlib.closing(
+            cluster.Cluster(*ageing.SETTINGS, "--set", f"initial_feature_level={level}")))
+        for number, node in enumerate(nodes.nodes):
+            node.words += ("--set", f"backup.dir={self.path('backups')}/n{number}")
         self.start_load(nodes, nodes.endpoints)
-        leader = nodes.wait_leader()
-        for number in sorted(range(3), key=lambda number: number == leader, reverse=leader_first):
-            with mock.patch.object(harness, "BINARY", CURRENT):
-                self.assertNotEqual(nodes.run("feature-level", str(self.previous_level + 1)).code, 0,
-                                    "an old node is still running")
-            # The new manifests set this, and it must not change an existing log.
-            nodes.nodes[number].env = {"HOLDFAST_INITIAL_FEATURE_LEVEL": "latest"}
-            self.replace(nodes.nodes[number], CURRENT)
-            harness.wait_until(lambda: (status := nodes.status(number))
-                               and (status["version"], status["build"]) == identity_of(CURRENT)
-                               and status["role"] in ("standby", "leader"), nodes.logged)
-            self.wait_for_progress()
-        self.assertEqual(nodes.leader_status()["feature_level"], self.previous_level, "going back is possible")
-        self.upgrade_agents_and_level()
+        self.assertEqual(self.levels(nodes.nodes), {level})
+        leader = nodes.nodes[nodes.wait_leader()]
+        return [leader, *(node for node in nodes.nodes if node is not leader)]
+
+    def make_leader(self, node):
+        """Nobody can choose a successor, but a node that has just stepped down lets the others go first."""
+        def leads():
+            leader = self.service.nodes[self.service.wait_leader()]
+            if leader is not node:
+                leader.run("step-down")
+            return leader is node
+        harness.wait_until(leads, self.service.logged, 2 * harness.DEADLINE)
+
+    def assert_held_back(self, node, *old_nodes):
+        names = {f"n{self.service.nodes.index(each)}" for each in old_nodes}
+        harness.wait_until(lambda: held_back_by(node) == names, lambda: f"{names} in {held_back_by(node)}")
+        self.assertTrue(is_ready(node), "the alarm must not stop a rollout")
+        with mock.patch.object(harness, "BINARY", CURRENT):
+            self.assertEqual(node.run("status").code, 0, "this is the health check of the image")
+            self.assertNotEqual(node.run("feature-level", str(CURRENT_LEVEL)).code, 0)
+        self.assertEqual(list(pathlib.Path(self.folder).glob("backups/*/*.kept")), [])
+
+    def finish(self):
+        self.wait_for_level(self.service.nodes, CURRENT_LEVEL)
+        self.assertEqual([held_back_by(node) for node in self.service.nodes], [set()] * 3)
+        self.assert_backup_preceded_the_rise(self.path("backups"))
+        if not self.quota:
+            self.start_quota_load()
+        self.upgrade_agents()
         self.stop_and_check_load()
 
+    def test_level_1_with_the_leader_last(self):
+        leader, *standbys = self.start_cluster(level=1)
+        for node in standbys:
+            self.upgrade_node(node)
+        self.assertEqual(self.levels(self.service.nodes), {1}, "standbys only follow")
+        self.assert_held_back(standbys[0], leader)
 
-class SingleServerUnderLoad(UnderLoad):
-    def test_an_upgrade_a_downgrade_and_an_upgrade_with_its_agents_and_the_feature_level(self):
-        server = self.server(*ageing.SHORT_LOG)
+        # A node that is down still holds the level back, because it may return with its old release.
+        self.assertEqual(leader.stop(), 0)
+        self.wait_for_level(standbys, PREVIOUS_LEVEL)
+        harness.wait_until(lambda: "NODE_DOWN" in str(status_of(standbys[0])["alarms"]), self.service.logged)
+        self.assert_held_back(standbys[0], leader)
+        self.upgrade_node(leader)
+        self.finish()
+
+    def test_level_1_with_an_early_new_leader(self):
+        first, second, last = self.start_cluster(level=1)
+        self.upgrade_node(first)
+        self.make_leader(first)
+        self.wait_for_level(self.service.nodes, PREVIOUS_LEVEL)
+        self.assert_held_back(first, second, last)
+        self.start_quota_load()
+        self.make_leader(last)
+        self.upgrade_node(second)
+        self.assert_held_back(first, last)
+        self.upgrade_node(last)
+        self.finish()
+
+    def test_level_7_with_the_leader_first_and_a_node_that_is_put_back(self):
+        first, second, last = self.start_cluster(level=PREVIOUS_LEVEL)
+        self.start_quota_load()
+        self.upgrade_node(first)
+        self.upgrade_node(second)
+        self.make_leader(second)
+        self.assert_held_back(second, last)
+        self.replace(first, PREVIOUS)
+        self.assert_held_back(second, first, last)
+        self.upgrade_node(last)
+        self.assert_held_back(second, first)
+        self.upgrade_node(first)
+        self.finish()
+
+
+class Regions(UnderLoad):
+    def test_one_region_after_the_other(self):
+        """Clients in each region use the domains of both."""
+        # The long validity prevents a promotion on a busy machine.
+        world = self.enterContext(contextlib.closing(regions.World(*ageing.SETTINGS, "--set", "global.validity=20s")))
+        first, second = world["a"], world["b"]
+        self.start_load(first, first.endpoints)
+        self.start_quota_load()
+        turns = {}
+        for home, namespace in (("a", "eu.jobs"), ("b", "us.jobs")):
+            world.create(home, namespace, "--lock-delay", "0s")
+            for region in (first, second):
+                self.hold(region.endpoints, namespace)
+            at_nodes = [lock_calls.at_node(region.nodes[0], namespace) for region in (first, second)]
+            turns[namespace] = [self.repeat(lambda locks=locks: take_turn_at(locks)) for locks in at_nodes]
+            self.other_loads += turns[namespace]
+        old_levels = self.levels(second.nodes)
+
+        for region in (first, second):
+            self.assertEqual(self.levels(second.nodes), old_levels, "each region rises by itself")
+            for node in region.nodes:
+                self.upgrade_node(node)
+                # `holdfast cluster status` would wait for the end of a region's alarm.
+                first.wait_healthy()
+                second.wait_healthy()
+            self.wait_for_level(region.nodes, CURRENT_LEVEL)
+            self.wait_for_progress()
+        self.assertEqual((first.domain("eu")["state"], second.domain("us")["state"]), ("SERVED", "SERVED"))
+        self.upgrade_agents()
+        self.stop_and_check_load()
+        for loads in turns.values():
+            self.assert_tokens_rise(loads)
+
+
+class SingleServer(UnderLoad):
+    def test_it_rises_after_a_backup_and_the_previous_release_then_refuses_its_data(self):
+        server = self.server(*ageing.SETTINGS, "--set", f"backup.dir={self.path('backups')}")
         self.start_load(server, server.address)
-        for program in (CURRENT, PREVIOUS, CURRENT):
-            self.replace(server, program)
-            status = server.json("status")
-            self.assertEqual((status["version"], status["build"], status["feature_level"]),
-                             (*identity_of(program), self.previous_level))
-            self.wait_for_progress()
-        self.upgrade_agents_and_level()
+        self.start_quota_load()
+        self.assertLess(server.json("status")["feature_level"], PREVIOUS_LEVEL)
+        self.upgrade_node(server)
+        self.wait_for_level([server], CURRENT_LEVEL)
+        self.assert_backup_preceded_the_rise(self.path("backups"))
+        self.upgrade_agents()
         self.stop_and_check_load()
 
-
-class SingleServer(harness.TestCase):
-    def test_the_previous_release_can_be_put_back_until_an_administrator_raises_the_level(self):
-        with mock.patch.object(harness, "BINARY", PREVIOUS):
-            server = self.server(*ageing.SHORT_LOG)
-            previous_level = highest_level(server)
+        server.kill()
+        server.start(ready=False)
+        self.assertNotEqual(server.ended(), 0)
+        self.assertIn(f"feature level {CURRENT_LEVEL}", server.logged().splitlines()[-1])
         with mock.patch.object(harness, "BINARY", CURRENT):
-            created = server.json("quota", "create", "api", "--rate", "1/s", "--burst", "1", "--regions", "eu")
-            self.assertEqual(created["feature_level_raised_to"], 2)
-            server.restart()
-            Leases(server.address).create(lease("db", "a"))
-            facts = ageing.age(server)
-        with mock.patch.object(harness, "BINARY", PREVIOUS):
-            server.restart()
-            self.assertEqual(holder_of(Leases(server.address).get("db")), "a")
-            facts.check(server)
-        with mock.patch.object(harness, "BINARY", CURRENT):
-            server.words = ("--set", "tick=500ms")  # The entry that sets the level is then likely to be the last.
-            server.restart()
-            level = highest_level(server)
-            server.json("feature-level", str(level))
-            server.kill()
-        with mock.patch.object(harness, "BINARY", PREVIOUS):
-            if level > previous_level:
-                server.start(ready=False)
-                self.assertNotEqual(server.ended(), 0)
-                self.assertIn(f"feature level {level}", server.logged())
-            else:
-                # No level has been added since the previous release, so it must open even this data.
-                server.start()
-                self.assertEqual(server.json("status")["feature_level"], level)
-                self.assertEqual(holder_of(Leases(server.address).get("db")), "a")
+            server.start()
+        self.facts.check(server)
 
 
 if __name__ == "__main__":

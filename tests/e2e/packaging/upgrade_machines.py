@@ -9,7 +9,7 @@ from unittest import mock
 
 from lib import ageing, harness, machines
 
-LEVEL = 7  # The highest feature level of the current release.
+PREVIOUS_LEVEL, CURRENT_LEVEL = 7, 8  # The highest feature level of each release.
 GRANTS_PER_STEP = 50
 EXIT_LOST = 76
 
@@ -21,19 +21,28 @@ def assert_whole_copies(hosts, facts, prefix):
         facts.check_backup(backup)
 
 
+def restart(host, program):
+    assert host.stop() == 0, host.logged()
+    host.program = program
+    host.start()
+    host.cluster.wait_healthy()
+
+
+def wait_for_rise(cluster):
+    harness.wait_until(lambda: cluster.run("feature-level", str(CURRENT_LEVEL)).code == 0,
+                       lambda: f"the level rises\n{cluster.logged()}", machines.DEADLINE)
+
+
 class Upgrade(machines.TestCase):
     def assert_upgrade_makes_whole_copies(self, order):
-        """The leader of 0.3.0 has no snapshot. No load follows the upgrade, so none becomes due either."""
+        """No load follows the upgrade, so no snapshot becomes due."""
         with mock.patch.object(harness, "BINARY", os.environ["HOLDFAST_PREVIOUS"]):
             cluster, facts = self.aged_cluster()
         hosts = cluster.by_role()
         for host in order(hosts):
-            self.assertEqual(host.stop(), 0)
-            host.program = harness.BINARY
-            host.start()
-            cluster.wait_healthy()
+            restart(host, harness.BINARY)
             facts.check(cluster)
-        self.assertEqual(cluster.json("status")["feature_level"], facts.level)
+        wait_for_rise(cluster)
         assert_whole_copies(hosts, facts, self.path("upgraded"))
 
         # They stay whole when the log is trimmed again.
@@ -45,45 +54,34 @@ class Upgrade(machines.TestCase):
         leader.start()
         facts.check(cluster, recovered=True)
 
-    def test_an_identity_moves_into_the_log_and_new_machines_get_hashes(self):
-        with mock.patch.object(harness, "BINARY", os.environ["HOLDFAST_PREVIOUS"]):
-            cluster = self.cluster(options=("--app", "billing=default"))
-        token = cluster.admin / "clients/billing/token"
-        as_billing = ("--token-file", str(token))
-        lease = cluster.json("acquire", "held", "--ttl", "5m", *as_billing)["lease_id"]
-        a, b, c = cluster.by_role()
-        for host, program in ((b, harness.BINARY), (b, a.program), *((host, harness.BINARY) for host in (a, b, c))):
-            host.stop()
-            host.program = program
-            host.start()
+    def test_the_commands_work_halfway_and_with_the_old_folders(self):
+        previous = mock.patch.object(harness, "BINARY", os.environ["HOLDFAST_PREVIOUS"])
+        with previous:
+            cluster = self.cluster()
+        lease = cluster.json("acquire", "held", "--ttl", "10m")["lease_id"]
+        a, b, c = (cluster[name] for name in "abc")
+        for host, program in ((a, harness.BINARY), (a, c.program), (a, harness.BINARY), (b, harness.BINARY)):
+            restart(host, program)
+
+        def held_back():
+            alarms = cluster.json("status", "--endpoints", a.name)["node_alarms"]
+            return [alarm["alarm"].split()[1] for alarm in alarms if alarm["code"] == "FEATURE_LEVEL_HELD_BACK"]
+
+        harness.wait_until(lambda: held_back() == [c.name], held_back)
+        cluster.wait_healthy()
+        with previous:
             cluster.wait_healthy()
-            cluster.json("identity", "import", "billing", "--endpoints", host.name, code=64)
-        harness.wait_until(lambda: cluster.run("feature-level", "7").code == 0, "the level rises")
-        cluster.json("identity", "import", "billing")
-        cluster.json("cluster", "add", "d.example", "--no-wait")
+        added = cluster.run("cluster", "add", "d.example", "--no-wait")
+        self.assertEqual((added.code, "kept the edits" in added.err), (0, False), added)
         cluster.deploy("d")
         cluster.wait_healthy()
-        self.assertNotIn(token.read_text().strip(), (cluster["d"].folder / "credentials/billing.token").read_text())
-        cluster.json("renew", "held", "--lease-id", lease, "--endpoints", "d.example", *as_billing)
-        self.assertNotIn("IDENTIT", str(cluster.json("status", "--endpoints", "d.example")["node_alarms"]))
 
-    def test_replace_ca_converts_the_certificates_and_the_last_release_can_be_put_back(self):
-        with mock.patch.object(harness, "BINARY", os.environ["HOLDFAST_PREVIOUS"]):
-            cluster = self.cluster(names="a")
-        host, previous, command = cluster["a"], cluster["a"].program, ("cluster", "replace-ca", "a.example")
-        self.assertIn("must be upgraded first", cluster.run(*command).err)
-        self.assertEqual(harness.run("cluster", "init", str(cluster.admin.parent)).code, 0)
-        self.assertNotIn("audit_keep", (cluster.admin.parent / "a.example/holdfast.toml").read_text())
-        for program in (harness.BINARY, previous):
-            host.stop()
-            host.program = program
-            host.start()
-            cluster.wait_healthy()
-            if program == harness.BINARY:
-                cluster.json(*command, code=75)
-                cluster.json(*command, "--clients-ready")
-            cluster.token("works")
-        self.assertEqual((host.folder / "credentials/api.pem").read_text().count("BEGIN CERTIFICATE"), 2)
+        # Only the new machine's file lacks the settings that the previous release wrote, which is no difference.
+        cluster.json("cluster", "replace", "c.example", "--with", "e.example", "--no-wait")
+        cluster.deploy("e")
+        wait_for_rise(cluster)
+        cluster.wait_healthy()
+        self.assertEqual(cluster.json("renew", "held", "--lease-id", lease)["outcome"], "RENEWED")
 
     def test_the_leader_first(self):
         self.assert_upgrade_makes_whole_copies(list)
@@ -99,7 +97,6 @@ class UpgradeUnderLoad(machines.TestCase):
         previous = mock.patch.object(harness, "BINARY", os.environ["HOLDFAST_PREVIOUS"])
         with previous:
             cluster, facts = self.aged_cluster()
-            self.assertEqual(facts.level, LEVEL - 1)
             cluster.json("namespace", "set", "default", "--lock-delay", "0s")
             expired = cluster.json("acquire", "expired", "--ttl", "1s")
             cluster.json("quota", "create", "month", "--per-key", "--store-keys", "--limit", "1000/month")
@@ -129,21 +126,18 @@ class UpgradeUnderLoad(machines.TestCase):
 
         check()
         for host in reversed(cluster.by_role()):
-            self.assertNotEqual(cluster.run("feature-level", str(LEVEL)).code, 0, "an old node is still running")
-            self.assertEqual(host.stop(), 0)
-            host.program = harness.BINARY
-            host.start()
-            cluster.wait_healthy()
+            self.assertEqual(cluster.json("status")["feature_level"], PREVIOUS_LEVEL, "an old node is still running")
+            restart(host, harness.BINARY)
             check()
-        self.assertEqual(cluster.json("status")["feature_level"], facts.level, "going back is possible")
-
-        harness.wait_until(lambda: cluster.run("feature-level", str(LEVEL)).code == 0, "the level rises")
+        wait_for_rise(cluster)
+        with previous:
+            facts.check_backup(str(next(cluster.folder.glob("hosts/*/backups/*.kept"))))
         cluster.json("quota", "usage", "month", "--closed")
         check()
         # The next leader and the restarted machine then depend on snapshots of the new level.
         ageing.trim(cluster)
         self.fail_over(cluster)
-        self.assertEqual(cluster.json("status")["feature_level"], LEVEL)
+        self.assertEqual(cluster.json("status")["feature_level"], CURRENT_LEVEL)
         check()
 
         holder.finish()
@@ -154,7 +148,7 @@ class UpgradeUnderLoad(machines.TestCase):
         print(f"\n{report.json['operations']} operations verified")
 
     def add_extents(self, cluster):
-        """Makes the snapshots incremental. The load generator is the current one, which has TLS in this mode."""
+        """Makes the snapshots incremental."""
         standbys = cluster.by_role()[1:]
 
         def have_extents():

@@ -59,9 +59,8 @@ class Upgrade(package_test.OnThisMachine):
         self.assertEqual(output_of("dpkg", "--verify", "holdfast"), "")
         self.assertTrue(os.path.islink("/etc/systemd/system/multi-user.target.wants/holdfast.service"))
 
-    def test_the_configuration_and_the_data_survive_an_upgrade_and_a_downgrade(self):
-        previous = self.make_previous_package()
-        dpkg("-i", previous)
+    def test_the_configuration_and_the_data_survive_an_upgrade(self):
+        dpkg("-i", self.make_previous_package())
         redis = f"127.0.0.1:{harness.free_port()}"
         pathlib.Path("/etc/holdfast/admin.token").write_text(TOKEN)
         with open(CONFIGURATION, "a", encoding="utf-8") as file:
@@ -89,25 +88,22 @@ class Upgrade(package_test.OnThisMachine):
         old, new = identity_of(os.environ["HOLDFAST_PREVIOUS"]), identity_of(harness.BINARY)
         self.assertNotEqual(old, new)
         self.assertEqual((before["version"], before["build"]), old)
-        token = int(held["fencing_token"])
 
-        for package, (version, commit) in ((package_test.PACKAGE, new), (previous, old)):
-            # These options give the default answer to dpkg's question. The old server runs until postinst restarts it.
-            dpkg("--force-confdef", "--force-confold", "-i", package)
-            self.stop()
-            self.start(status_code=77)
-            self.assertEqual({path: path.read_text() for path in edited}, edited)
-            status = self.call("status")
-            self.assertEqual((status["version"], status["build"], status["feature_level"]),
-                             (version, commit, before["feature_level"]))
-            self.assertEqual(self.holdfast("status").code, 77)
-            self.assertEqual(self.call("renew", "report", "-n", "jobs", "--lease-id", held["lease_id"])["outcome"],
-                             "RENEWED")
-            self.assertEqual([pool["pool"] for pool in self.call("quota", "list")["pools"]], ["api"])
-            self.assertEqual(ask_redis("GET", "key"), "mine")
-            facts.check(access)
-            token, earlier = int(self.call("acquire", commit)["fencing_token"]), token
-            self.assertGreater(token, earlier)
+        # These options give the default answer to dpkg's question. The old server runs until postinst restarts it.
+        dpkg("--force-confdef", "--force-confold", "-i", package_test.PACKAGE)
+        self.stop()
+        self.start(status_code=77)
+        self.assertEqual({path: path.read_text() for path in edited}, edited)
+        status = self.call("status")
+        self.assertEqual((status["version"], status["build"]), new)
+        harness.wait_until(lambda: self.call("status")["feature_level"] == 8, self.server.logged)
+        self.assertEqual(self.holdfast("status").code, 77)
+        self.assertEqual(self.call("renew", "report", "-n", "jobs", "--lease-id", held["lease_id"])["outcome"],
+                         "RENEWED")
+        self.assertEqual([pool["pool"] for pool in self.call("quota", "list")["pools"]], ["api"])
+        self.assertEqual(ask_redis("GET", "key"), "mine")
+        facts.check(access)
+        self.assertGreater(int(self.call("acquire", "after")["fencing_token"]), int(held["fencing_token"]))
 
 
 if __name__ == "__main__":
