@@ -27,8 +27,7 @@ set(HOLDFAST_PRODUCTS locks quota agent regions fencing clients orders dynamodb 
 holdfast_pattern(HOLDFAST_TESTS_OF_quota
   quota bucket envoy limits agent_limiter agent_quota agent_resp core[.] check[.] client[.] sim.seeds sim.planted sim.mixed
   e2e.restore e2e.quota_ e2e.agent$ e2e.agent_envoy e2e.agent_resp e2e.agent_rights e2e.reverse_proxies
-  e2e.shortage_agent e2e.limiter e2e.central_ sim.central e2e.deployed_smoke e2e.deployed_plans
-  e2e.cluster_plans_level)
+  e2e.shortage_agent e2e.limiter e2e.central_ sim.central e2e.deployed_smoke e2e.deployed_plans)
 holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.*agents sim.*mixed e2e.agent e2e.gossip
   e2e.restore e2e.rights_paths e2e.rotation e2e.run_once e2e.shortage_agent e2e.deployed_faults)
 holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.*regions sim.*mixed e2e.*regions

@@ -97,7 +97,6 @@ class Run:
         print(f"{time.monotonic() - self.begun:8.2f} s  {text}", flush=True)
 
     def go(self, seconds):
-        self.cluster.json("feature-level", "6")  # `holdfast verify` then checks shared locks too.
         self.cluster.json("namespace", "set", "default", "--protection", "fenced", "--lock-delay", "0s")
         self.clients = [Client(self.cluster.nodes[number % 3], f"c{number}", f"{self.seed}-{number}",
                                self.history, self.store) for number in range(CLIENTS)]

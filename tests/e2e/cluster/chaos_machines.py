@@ -49,7 +49,7 @@ def damage_file(path, dice):
 class Run:
     def __init__(self, folder, seed, size):
         self.folder, self.seed, self.names = pathlib.Path(folder), seed, "abcde"[:size]
-        self.cluster = machines.Cluster(folder, *machines.AGEING, options=("--no-permit",), names=self.names)
+        self.cluster = machines.Cluster(folder, *machines.AGEING, names=self.names)
         self.dice = random.Random(seed)
         self.begun = time.monotonic()
         self.turn = 0

@@ -9,7 +9,6 @@ from lib.cluster import Cluster
 from lib.regions import World
 
 OFTEN = ("--set", "snapshot_bytes=1MiB")
-LATEST = ("--set", "initial_feature_level=latest")
 KEPT = ("acquire", "kept", "--ttl", "10m", "--request-id", "kept")
 
 
@@ -24,13 +23,6 @@ def load_until(server, condition, what):
     harness.wait_until(loaded, what, 120)
 
 
-def load_until_a_snapshot_has_many_request_ids(server):
-    """From level 6, they would fill several extents."""
-    load_until(server, lambda: server.json("status")["request_ids"] > 50_000, "many request IDs")
-    index = server.json("status")["index"]
-    load_until(server, lambda: server.json("status")["snapshot_index"] >= index, "a snapshot that has them")
-
-
 class IncrementalSnapshots(harness.TestCase):
     def assert_backup_restores(self, facts, *source):
         """A backup is one file, from which a directory without any extents can be restored."""
@@ -43,16 +35,11 @@ class IncrementalSnapshots(harness.TestCase):
         verified = harness.run("journal", "verify", restored)
         self.assertEqual(0, verified.code, verified)
         server = self.server(name="restored")
-        self.assertEqual(facts.level, server.json("status")["feature_level"])
         facts.check(server, recovered=True)
 
-    def test_a_single_server_has_extents_only_from_level_6_and_survives_the_loss_of_one(self):
+    def test_a_single_server_survives_the_loss_of_an_extent(self):
         server = self.server(*OFTEN, "--set", "segment_bytes=64KiB")
         grant = server.json(*KEPT)
-        load_until_a_snapshot_has_many_request_ids(server)
-        self.assertEqual([], extents_of(server))
-
-        server.json("feature-level", "6")
         facts = ageing.age(server)
         load_until(server, lambda: len(extents_of(server)) >= 8, "several extents")
         remembered = server.json("status")["request_ids"]
@@ -80,7 +67,7 @@ class IncrementalSnapshots(harness.TestCase):
                 facts.check(server)
 
     def test_a_node_that_lost_its_extents_gets_a_snapshot_and_can_lead(self):
-        cluster = Cluster(*OFTEN, *LATEST)
+        cluster = Cluster(*OFTEN)
         self.addCleanup(cluster.close)
         grant = cluster.json(*KEPT)
         facts = ageing.age(cluster, redis=False)
@@ -108,7 +95,7 @@ class IncrementalSnapshots(harness.TestCase):
         facts.check(cluster)
 
     def test_a_leader_without_peers_writes_two_copies_of_the_extents_that_it_lost(self):
-        cluster = Cluster(*OFTEN, *LATEST, size=1)
+        cluster = Cluster(*OFTEN, size=1)
         self.addCleanup(cluster.close)
         node = cluster.nodes[0]
         grant = cluster.json(*KEPT)
@@ -129,18 +116,15 @@ class IncrementalSnapshots(harness.TestCase):
         node.restart()
         self.assertEqual(grant["lease_id"], cluster.json(*KEPT)["lease_id"])
 
-    def test_each_region_follows_its_own_feature_level(self):
+    def test_a_region_restarts_from_its_extents(self):
         world = World(*OFTEN, "--set", "global.validity=20s", nodes=1)
         self.addCleanup(world.close)
-        raised, unchanged = world["a"].nodes[0], world["b"].nodes[0]
+        node = world["a"].nodes[0]
         world.create("a", "eu.shop")
-        grant = raised.json(*KEPT, "--namespace", "eu.shop")
-        raised.json("feature-level", "6")
-        load_until(raised, lambda: extents_of(raised), "extents")
-        load_until_a_snapshot_has_many_request_ids(unchanged)
-        self.assertEqual([], extents_of(unchanged))
+        grant = node.json(*KEPT, "--namespace", "eu.shop")
+        load_until(node, lambda: extents_of(node), "extents")
 
-        raised.restart()
+        node.restart()
         world["a"].wait_state("eu", "SERVED")
         self.assertEqual(grant["lease_id"], world["a"].json(*KEPT, "--namespace", "eu.shop")["lease_id"])
 

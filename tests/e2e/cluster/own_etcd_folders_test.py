@@ -94,7 +94,7 @@ class Workstation(Case):
         self.init(self.machines)
         self.assertEqual(listed.read_text(), hash_of("another") + hash_of(token.read_text()))
 
-    def test_the_folders_of_release_0_3_0_get_no_hashes(self):
+    def test_the_folders_of_release_0_3_0_get_hashes_of_new_tokens(self):
         manifest = json.loads((self.admin / "cluster.json").read_text())
         del manifest["hashes_tokens"], manifest["issued_tokens"], manifest["location"], manifest["identities"][-1]
         (self.admin / "cluster.json").write_text(json.dumps(manifest))
@@ -102,7 +102,15 @@ class Workstation(Case):
         self.init(self.machines, "--app", "shop=default")
         self.assertNotIn("billing", self.config.read_text())
         self.assertEqual((self.config.parent / "credentials/shop.token").read_text(),
-                         (self.admin / "clients/shop/token").read_text())
+                         hash_of((self.admin / "clients/shop/token").read_text()))
+
+    def test_the_permit_and_the_retired_settings_of_release_0_4_0_go_without_a_note(self):
+        current = self.config.read_text()
+        self.assertNotRegex(current, "feature_level|permit")
+        machines.add_permit(self.config.parent)
+        self.assertEqual(self.init(self.machines, "--no-permit"), "")
+        self.assertEqual(self.config.read_text(), current)
+        self.assertEqual(list(self.desk.rglob("permit")), [])
 
 
 class Install(Case):
@@ -125,9 +133,11 @@ class Install(Case):
         (root / "etc/passwd").write_text("holdfast:x:0:0::/:/bin/false\n")
         (root / "systemctl").symlink_to("/bin/true")
         cluster = self.cluster(options=BILLING, start=False)
+        machines.add_permit(cluster.admin.parent / "a.example")
         self.install(cluster)
 
         installed = root / "etc/holdfast"
+        self.assertEqual(list(installed.rglob("permit")), [])
         append(installed / "holdfast.toml", ALLOW)
         (installed / "credentials/billing.token").write_text(hash_of("another"))
         self.init(cluster, "--app", "shop=default")
@@ -145,7 +155,7 @@ class Install(Case):
 
 class Running(Case):
     def test_stored_folders_found_no_second_cluster(self):
-        cluster = self.cluster(options=("--no-permit",), start=False, names="ab")
+        cluster = self.cluster(start=False, names="ab")
         cluster.deploy("a")
         cluster.json("cluster", "found", "--timeout", "1s", code=69)
         interrupted = self.in_background(cluster, "cluster", "found")
@@ -257,7 +267,7 @@ class Running(Case):
         lost = admin.parent.rename(self.path("lost")) / "admin"
         self.assertTrue(hosts[0].json("cluster", "replace", "c.example", "--force")["healthy"])
 
-        self.init(cluster, "--no-permit", "--nodes", "a.example,b.example,c.example")
+        self.init(cluster, "--nodes", "a.example,b.example,c.example")
         for ours, theirs in (("ca.pem", "api"), ("ca/api-ca.pem", "api"), ("ca/node-ca.pem", "node")):
             append(admin / ours, (hosts[0].folder / f"credentials/{theirs}-ca.pem").read_text())
         for host in hosts:

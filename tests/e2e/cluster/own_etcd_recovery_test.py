@@ -128,7 +128,7 @@ class Recovery(machines.TestCase):
         with ageing.single_server(self.path("single")) as single:
             facts = ageing.age(single)
             held = single.json("acquire", "held", "--ttl", "10m")
-        cluster = self.cluster(*machines.AGEING, options=("--no-permit",), start=False)
+        cluster = self.cluster(*machines.AGEING, start=False)
         cluster.deploy("abc")
         self.assert_error(cluster["a"].run("migrate", single.data_dir, self.path("elsewhere"), "-o", "json"), USAGE,
                           contains="this machine uses")
@@ -152,7 +152,7 @@ class Recovery(machines.TestCase):
         backup = self.path("old.hfb")
         done = harness.run("backup", leader.data_dir, backup, "--etcd", old.etcd.clients[0])
         self.assertEqual(done.code, 0, done)
-        cluster = self.cluster(*machines.AGEING, options=("--no-permit",), start=False)
+        cluster = self.cluster(*machines.AGEING, start=False)
         cluster.deploy("abc")
         restore = ("restore", backup, str(cluster["a"].folder / "data"), "-o", "json", "--token-floor")
         self.assert_error(cluster["a"].run(*restore, str(last - 1)), USAGE, contains=f"contains token {last}")

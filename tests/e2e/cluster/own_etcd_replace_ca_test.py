@@ -87,7 +87,7 @@ class ReplaceCa(machines.TestCase):
 
     def test_it_converts_old_cas_without_their_keys_although_it_is_killed_at_every_machine(self):
         certificates.create_released_authorities(pathlib.Path(self.folder) / "workstation/admin")
-        cluster = self.cluster(*ageing.SHORT_LOG)
+        cluster = self.cluster(*ageing.SETTINGS)
         holder = self.hold(cluster)
         for path in cluster.admin.glob("ca/*.key"):
             path.unlink()
@@ -142,6 +142,7 @@ class ReplaceCa(machines.TestCase):
             with open(cluster.admin / name, "a") as file:
                 file.write(own)
         cluster.deploy("a")
+        cluster.found()
         self.replace(cluster, "a", code=0)
         self.assertEqual((cluster["a"].folder / "credentials/api.pem").read_text(), own)
         cluster.token("after")
@@ -162,7 +163,7 @@ class ReplaceCa(machines.TestCase):
             with open(cluster.admin.parent / f"{name}.example/holdfast.toml", "a") as file:
                 file.write(f'[global]\netcd = "{machines.WORKSTATION}:2379"\nregion = "{name}"\n')
             cluster.deploy(name)
-            cluster.wait_healthy()
+            cluster.found()
         self.assertIn("regions share their CAs", self.replace(regions["a"], "a", code=USAGE))
         for step in "123":
             for name, cluster in regions.items():

@@ -48,14 +48,19 @@ class Init(machines.TestCase):
         secrets = {name: path.read_text() for name, path in self.files().items() if re.search("(key|token)$", name)}
         self.assertEqual({stat.S_IMODE(path.stat().st_mode) for path in self.files().values()}, {0o600})
         self.assertEqual([name for name in secrets if "ca.key" in name and not name.startswith("admin/")], [])
-        self.assertEqual([name for name in self.files() if "permit" in name], ["a.example/credentials/permit"])
 
         self.assertEqual(self.init("--nodes", "b.example,a.example,c.example", "--app", "billing=payments").code, 0)
         self.assertEqual({name: self.files()[name].read_text() for name in secrets}, secrets)
         self.assertIn('namespaces = ["payments"]', self.files()["c.example/holdfast.toml"].read_text())
-        self.files()["b.example/credentials/permit"].unlink()
-        self.assertEqual(self.init().code, 0)
-        self.assertEqual([name for name in self.files() if "permit" in name], [])
+
+    def test_writes_no_permit_and_names_the_command_that_founds(self):
+        for words in (("--nodes", "a.example"), ("--nodes", "a.example", "--no-permit"),
+                      ("--round-trip=150ms", "--region=eu=a.example", "--region=us=b.example", "--witness=c.example")):
+            with self.subTest(words):
+                self.assertIn("holdfast cluster found --profile", self.init(*words).json["next"])
+                self.assertEqual([name for name in self.files() if "permit" in name], [])
+                shutil.rmtree(self.path("out"))
+        self.assertNotIn("permit", harness.run("cluster", "init", "--help").out)
 
 
 class Mistakes(machines.TestCase):
@@ -89,7 +94,7 @@ class Mistakes(machines.TestCase):
             self.refused(host, USAGE, message, "--check-config", "--set", f"cluster.etcd_metrics_listen={address}")
         host.start("--set", "cluster.etcd_metrics_listen=:19999")
         self.machines.deploy("bc")
-        self.machines.wait_healthy()
+        self.machines.found()
 
     def test_clock_that_is_off(self):
         host = self.machines["a"]
@@ -133,11 +138,6 @@ class Mistakes(machines.TestCase):
         with open(program, "ab"):
             self.refused(host, UNAVAILABLE, "Text file busy", "--set", f"cluster.etcd_program={program}")
 
-    def test_permit_file_that_is_something_else(self):
-        host = self.machines["a"]
-        host.copy_folder()
-        self.refused(host, USAGE, "is not a permit", "--set", f"cluster.permit_file={host.config}")
-
     def test_mistyped_host_name_in_the_configuration(self):
         host = self.machines["a"]
         host.copy_folder()
@@ -151,20 +151,20 @@ class Mistakes(machines.TestCase):
             program = pathlib.Path(self.path(f"etcd-{version}"))
             program.write_text(f"#!/bin/sh\necho 'etcd Version: {version}'\n")
             program.chmod(0o755)
-            self.refused(host, USAGE, f"is etcd {version}, but the feature levels of this release need 3.5.x",
+            self.refused(host, USAGE, f"is etcd {version}, but this release needs 3.5.x",
                          "--set", f"cluster.etcd_program={program}")
 
 
 class Founding(machines.TestCase):
-    def test_one_permit_founds_one_cluster(self):
+    def test_only_the_command_founds_a_cluster(self):
         cluster = self.cluster(start=False)
         cluster.deploy("ab")
         cluster["a"].wait_logged("none is founded because c.example has not responded")
-        self.assertFalse((cluster["a"].folder / "data/etcd").exists())
         cluster.deploy("c")
-        cluster.wait_healthy()
+        cluster["a"].wait_logged("if this cluster has never run, run `holdfast cluster found`")
+        self.assertFalse((cluster["a"].folder / "data/etcd").exists())
+        cluster.found()
         self.assertEqual(cluster.token("first"), 1)
-        self.assertEqual(list(cluster.folder.rglob("permit")), [])
 
         # A copy of a folder on another machine must not take the place of the real one.
         before = cluster.wait_healthy()
@@ -177,8 +177,8 @@ class Founding(machines.TestCase):
         for name in "abc":
             cluster[name].wipe()
         cluster.deploy("abc")
-        for name in "abc":
-            cluster[name].wait_logged("a.example needs a permit for that")
+        cluster.wait_status(lambda status: sum("needs a permit" in row["problem"] for row in status["problems"]) == 3,
+                            "all machines wait")
         status = cluster.json("cluster", "status", code=1)
         self.assertEqual([row["member"] for row in status["machines"]], ["waiting"] * 3)
         self.assertIn("run `holdfast recover`", status["problems"][0]["problem"])
@@ -188,12 +188,13 @@ class Founding(machines.TestCase):
         self.assertEqual(cluster.json("cluster", "found"), {"founded": False, "exists": True, "healthy": True})
         self.assertEqual(cluster.token("again"), 1)
 
-    def test_an_expired_permit_founds_nothing(self):
-        cluster = self.cluster(start=False)
-        permit = cluster.admin.parent / "a.example/credentials/permit"
-        permit.write_text(re.sub(r"until \d{4}", "until 2020", permit.read_text()))
-        cluster.deploy("abc")
-        cluster["a"].wait_logged("none is founded because the permit has expired")
+    def test_a_stored_folder_with_a_permit_of_release_0_4_0_founds_nothing(self):
+        cluster = self.cluster(names="a", start=False)
+        machines.add_permit(cluster.admin.parent / "a.example")
+        cluster.deploy("a")
+        cluster["a"].wait_logged("a.example needs a permit for that")
+        self.assertTrue(cluster.json("cluster", "found")["founded"])
+        self.assertEqual(cluster.token("first"), 1)
 
 
 class Running(machines.TestCase):
@@ -288,7 +289,7 @@ class Regions(machines.TestCase):
             regions[region] = machines.Cluster(self.path(region), "--region", region, "--global", url, names=name)
             self.addCleanup(regions[region].close)
             regions[region].deploy(name)
-            regions[region].wait_healthy()
+            regions[region].found()
         harness.wait_until(lambda: regions["eu"].run("namespace", "create", "eu.orders").code == 0,
                            regions["eu"].logged)
         harness.wait_until(lambda: regions["us"].run("acquire", "x", "-n", "eu.orders", "--ttl", "1m").code == 0,
@@ -313,6 +314,45 @@ class Up(harness.TestCase):
         self.assertEqual(os.listdir(self.folder), [])
         with self.assertRaises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", 7432))
+
+    def start(self, *words):
+        trial = harness.Background(["cluster", "up", self.path("trial"), *words])
+        self.addCleanup(trial.close)
+        return trial
+
+    def next_token(self, *words):
+        """Runs the trial for one lock."""
+        trial = self.start(*words)
+        trial.wait_line(lambda line: "HOLDFAST_TOKEN_FILE" in line, "the variables", machines.DEADLINE)
+        done = harness.run("lock", "x", "--profile", self.path("trial/admin"), "--", "sh", "-c",
+                           "echo $HOLDFAST_FENCING_TOKEN")
+        trial.send(signal.SIGINT)
+        self.assertEqual((done.code, trial.wait().code), (0, 0), done)
+        return int(done.out)
+
+    def assert_is_founded_once(self, *words):
+        with socket.create_server(("127.0.0.1", 7420)):
+            self.assertEqual(self.start(*words).wait().code, UNAVAILABLE)
+        first = self.next_token(*words)
+        self.assertGreater(self.next_token(*words), first)
+
+        # This leaves what a copy from before the first start would have.
+        folder = pathlib.Path(self.path("trial"))
+        for path in list(folder.glob("n*/**/data")):
+            shutil.rmtree(path)
+        for path in [*folder.glob("admin/**/founded"), *folder.glob("n*/holdfast.log")]:
+            path.unlink()
+        trial, log = self.start(*words), folder / "n1/holdfast.log"
+        harness.wait_until(lambda: log.exists() and "n1 needs a permit" in log.read_text(), "n1 waits")
+        self.assertIn("waiting, because", trial.process.stderr.readline())
+        trial.send(signal.SIGINT)
+        self.assertEqual((trial.wait().out, list(folder.glob("n*/**/data/etcd"))), ("", []))
+
+    def test_founds_a_cluster_only_once(self):
+        self.assert_is_founded_once()
+
+    def test_founds_regions_only_once(self):
+        self.assert_is_founded_once("--regions", "eu,us")
 
 
 if __name__ == "__main__":

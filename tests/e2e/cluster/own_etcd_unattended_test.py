@@ -126,7 +126,7 @@ class Renewal(machines.TestCase):
         (cluster.admin / "ca/api-ca.key").unlink()
         for name in "abc":
             cluster[name].start()
-        cluster.wait_healthy()
+        cluster.found()
         self.assertEqual([round(certificates.seconds_left(each / "api.pem") / DAY) for each in (b, c)], [365, 365])
         children, ca = cluster["a"].children(), cluster.admin / "ca.pem"
         first = certificates.served_serial("a.example", 7422, ca)
@@ -168,13 +168,13 @@ class Renewal(machines.TestCase):
         certificates.reissue(files / "node-ca.pem", cluster.admin / "ca/node-ca", 20 * DAY, 3650 * DAY)
         certificates.reissue(files / "api-issuer.pem", cluster.admin / "ca/api-ca", 20 * DAY, 3650 * DAY)
         cluster["a"].start()
-        cluster.wait_healthy()
+        cluster.found()
         alarms = self.alarms(cluster, "a.example")
         self.assertEqual([alarm["alarm"].split(", ")[1].split(" expires")[0] for alarm in alarms],
                          ["a CA in tls.cert", "the CA in node.ca"])
         self.assertTrue(all("replace-ca" in alarm["next"] for alarm in alarms), alarms)
 
-    def test_with_the_cas_of_the_last_release_an_end_is_announced_and_then_named(self):
+    def test_with_the_cas_of_release_0_3_0_an_end_is_announced_and_then_named(self):
         certificates.create_released_authorities(pathlib.Path(self.folder) / "workstation/admin")
         cluster = self.cluster(names="a", options=("--days", "20"))
         files = cluster["a"].folder / "credentials"

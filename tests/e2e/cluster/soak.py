@@ -147,7 +147,7 @@ class Soak:
     def run(self) -> dict[str, object]:
         for host in self.hosts:
             host.start()
-        self.cluster.wait_healthy()
+        self.cluster.found()
         # Ten minutes of request IDs would be most of the state, and of each backup.
         self.cluster.json("namespace", "set", "default", "--request-memory", "10s")
         facts = ageing.age(self.cluster, redis=False)

@@ -42,8 +42,6 @@ class Smoke:
         site = self.site
         site.cli("quota", "create", callers.POOL, "--rate", "100/s", "--burst", "1200", "--regions", "eu,us")
         site.cli("quota", "create", "plan", "--mode", "central", "--per-key", "--rate", "1/d", "--burst", "1")
-        with self.subTest("the set-up script creates a cluster that has all features"):
-            self.assertGreaterEqual(site.first_feature_level, fixture.FEATURE_LEVEL_MIN)
         for node in self.each_node():
             with self.subTest("health checks", node=node):
                 self.assertEqual(self.curl("/readyz"), (200, "ready"))

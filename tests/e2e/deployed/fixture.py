@@ -16,8 +16,6 @@ from lib import harness
 from lib import secure
 from lib.balancer import Balancer
 
-# Leases, central pools and long names need it.
-FEATURE_LEVEL_MIN = 5
 LIBRARIES = {"python": drivers.build_python, "typescript": drivers.build_typescript, "go": drivers.build_go,
              "cpp": drivers.build_cpp}
 STARTING_ETCD = threading.Lock()
@@ -60,10 +58,6 @@ class BehindBalancer(deployments.Deployment):
         self.cluster = secure.SecureCluster(shared_etcd(), links, self.settings, self.identities, env)
         self.case.addCleanup(self.cluster.close)
         self.admin_token = self.cluster.token("admin")
-        self.first_feature_level = self.cluster.leader_status()["feature_level"]
-        if self.first_feature_level < FEATURE_LEVEL_MIN:
-            harness.wait_until(lambda: self.live_servers()[0].run("feature-level", str(FEATURE_LEVEL_MIN)).code == 0,
-                               lambda: f"the feature level is raised\n{self.cluster.logged()}")
         self.balancer = Balancer(self.mode, self.cluster)
         self.case.addCleanup(self.balancer.kill)
         token_file = self.cluster.token_file("app")

@@ -16,9 +16,8 @@ from lib import harness
 SCENARIOS_AT_ONCE = 5
 ATTEMPTS = 3
 COUNT_INTERVAL_SECONDS = 0.2
-# These deployments need their own server, several regions, an older feature level, or traffic without TLS.
-UNSUPPORTED_DEPLOYMENTS = ("profile", "regions", "feature-level-5", "feature-level-6", "foreign-responses",
-                           "older-server", "standby", "dated", "error-pages")
+# These deployments need their own server, several regions, or traffic without TLS.
+UNSUPPORTED_DEPLOYMENTS = ("profile", "regions", "foreign-responses", "standby", "dated", "error-pages")
 
 
 class Balanced(fixture.BehindBalancer):

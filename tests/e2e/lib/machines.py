@@ -4,6 +4,7 @@ A program that uses it calls enter_private_network() first, and is then the admi
 """
 
 import contextlib
+import datetime
 import json
 import os
 import pathlib
@@ -49,6 +50,15 @@ def enter_private_network() -> None:
             file.write(text)
             file.flush()
             subprocess.run(["mount", "--bind", file.name, target], check=True)
+
+
+def add_permit(folder: pathlib.Path) -> None:
+    """Makes a machine's folder like one that `holdfast cluster init` of release 0.4.0 has just written."""
+    config = folder / "holdfast.toml"
+    config.write_text('initial_feature_level = "latest"\n' + config.read_text().replace(
+        "[cluster]\n", '[cluster]\npermit_file = "credentials/permit"\n'))
+    end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+    (folder / "credentials/permit").write_text(f"This permit founds one Holdfast cluster until {end:%FT%TZ}\n")
 
 
 class Host(harness.Daemon):

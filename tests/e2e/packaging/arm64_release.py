@@ -143,7 +143,7 @@ class MixedCluster(machines.TestCase):
         for name, program in zip("abc", (X86_64, ARM64, X86_64)):
             cluster[name].program = str(program)
         cluster.deploy("abc")
-        cluster.wait_healthy()
+        cluster.found()
         for pid in cluster["b"].children().values():
             self.assertIn("qemu", os.readlink(f"/proc/{pid}/exe"))
         cluster.make_leader("b.example")

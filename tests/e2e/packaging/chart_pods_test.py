@@ -128,7 +128,6 @@ class Pods(harness.TestCase):
         lease = self.holdfast(nodes[0], "acquire", "a", "--ttl", "10m").json["lease_id"]
         with self.network.entered():
             facts = ageing.age(access())
-        self.assertEqual(self.holdfast(nodes[0], "acquire", "A" * 100).code, 0, "a long name needs feature level 5")
         for number in (2, 1, 0):
             self.assertEqual(nodes[number].stop(), 0)
             nodes[number] = self.start_server(number)

@@ -14,7 +14,7 @@ from lib import harness, helm
 from lib.chart_case import CLUSTER, ChartCase
 from lib.release import CHECKOUT, output_of
 
-RELEASE_0_3_0 = "4d96184d"
+RELEASE_0_3_0, RELEASE_0_4_0 = "4d96184d", "f121e129"
 SECRETS = ("holdfast-api-tls", "holdfast-api-tokens", "holdfast-node-tls")
 
 
@@ -120,13 +120,13 @@ class Rollouts(ChartCase):
         self.cluster.wait_until(lambda: "needs it until holdfast-0 can serve" in last.logged(), "the last pod waits")
         self.assertEqual(last.stop(), 0)
 
-    def install_0_3_0(self):
-        """The servers run that release too if `./dev release --test` names its program."""
-        archive = subprocess.run(["git", "archive", RELEASE_0_3_0, "deploy/helm/holdfast"], cwd=CHECKOUT,
+    def install_chart_of(self, commit, program=None):
+        """Without `program`, the servers run the current one."""
+        archive = subprocess.run(["git", "archive", commit, "deploy/helm/holdfast"], cwd=CHECKOUT,
                                  capture_output=True, check=True).stdout
         subprocess.run(["tar", "-x", "-C", self.folder], input=archive, check=True)
         old = copy.copy(self.images["holdfast"])
-        if program := os.environ.get("HOLDFAST_PREVIOUS"):
+        if program:
             old.root = pathlib.Path(shutil.copytree(old.root, self.path("old-image"), symlinks=True))
             shutil.copy(program, old.root / "usr/lib/holdfast/programs/holdfast")
             folder = next(old.root.rglob("libgrpc.so*")).parent
@@ -138,8 +138,20 @@ class Rollouts(ChartCase):
         self.wait_until_healthy()
         self.wait_for_jobs()
 
-    def test_a_release_of_0_3_0_upgrades_in_place(self):
-        self.install_0_3_0()
+    def test_a_release_of_0_4_0_upgrades_with_its_values_and_rises_to_the_newest_level(self):
+        """The servers run that release too if `./dev release --test` names its program."""
+        self.install_chart_of(RELEASE_0_4_0, os.environ.get("HOLDFAST_PREVIOUS"))
+        check_holder = self.start_holder()
+        pods = self.uids()
+        self.helm("upgrade", "holdfast", self.chart, "--reuse-values", "--set=image.repository=holdfast")
+        self.wait_until_healthy()
+        self.assertFalse(set(pods.values()) & set(self.uids().values()))
+        self.cluster.wait_until(lambda: self.pod(0).container.execute("holdfast", "feature-level", "8").code == 0,
+                                "the level has risen")
+        check_holder()
+
+    def test_the_objects_of_the_chart_of_0_3_0_upgrade_in_place(self):
+        self.install_chart_of(RELEASE_0_3_0)
         check_holder = self.start_holder()
         before = {name: self.cluster.read_secret(name) for name in SECRETS}
         upgrade = ("upgrade", "holdfast", self.chart, "--reuse-values", "--set=image.repository=holdfast")

@@ -309,11 +309,11 @@ class Rendering(unittest.TestCase):
         for service in of_kind(objects, "Service"):
             self.assertFalse(service["spec"]["selector"].items() <= job.items())
 
-    def test_the_jobs_need_a_new_image_and_may_get_their_role_from_elsewhere(self):
-        objects = helm.render(CHART, {**BUILT_IN, "rbac": {"create": False}, "image": {"tag": "v0.2.0"}})
+    def test_the_jobs_use_the_servers_image_and_may_get_their_role_from_elsewhere(self):
+        objects = helm.render(CHART, {**BUILT_IN, "rbac": {"create": False}, "image": {"tag": "mine"}})
         self.assertFalse({"Role", "RoleBinding", "ServiceAccount"} & {one["kind"] for one in objects})
         self.assertEqual([pods.pod_spec(one)["containers"][0]["image"] for one in objects if one["kind"] in WORKLOADS],
-                         ["holdfast:v0.2.0", f"holdfast:{VERSION}"])
+                         ["holdfast:mine"] * 2)
 
     def test_ones_own_audit_log_is_not_rotated(self):
         for settings, rotates in (({}, True), ({"audit_log": "/dev/stdout"}, False)):
@@ -357,11 +357,14 @@ class Rendering(unittest.TestCase):
         policy, = of_kind(helm.render(CHART, VARIANTS["agent"]), "NetworkPolicy")
         self.assertEqual((policy["spec"]["policyTypes"], policy["spec"]["ingress"]), (["Ingress"], None))
 
-    def test_every_port_accepts_ipv6_unless_the_image_is_older(self):
-        for image, host in (({}, "[::]"), ({"tag": "0.3.0"}, "0.0.0.0")):
-            text = json.dumps([helm.render(CHART, {**VARIANTS[name], "image": image}) for name in ("single", "agent")])
-            for port in (7421, 7422, 7440):
-                self.assertIn(f"{host}:{port}", text)
+    def test_every_port_accepts_ipv6(self):
+        text = json.dumps([helm.render(CHART, VARIANTS[name]) for name in ("single", "agent")])
+        for port in (7421, 7422, 7440):
+            self.assertIn(f"[::]:{port}", text)
+
+    def test_a_trial_has_a_local_administrator_with_any_image(self):
+        for image in ({}, {"tag": "mine"}):
+            self.assertIn("local_admin = true", json.dumps(helm.render(CHART, {**VARIANTS["trial"], "image": image})))
 
     def test_values_as_people_write_them(self):
         digest = "sha256:" + "0" * 64
@@ -386,19 +389,15 @@ class Rendering(unittest.TestCase):
             self.assertIn(port, [one["containerPort"] for one in pods.pod_spec(workload)["containers"][0]["ports"]])
             self.assertEqual(endpoint["relabelings"][0]["replacement"], job)
 
-    def test_only_a_cluster_gets_an_initial_level_and_an_older_image_can_ignore_it(self):
-        for values, level in ((VARIANTS["cluster"], ["latest"]), (VARIANTS["single"], []),
-                              ({**VARIANTS["cluster"], "cluster": {"initialFeatureLevel": 5}}, ["5"]),
-                              ({**VARIANTS["cluster"], "cluster": {"initialFeatureLevel": None}}, [])):
-            objects = helm.render(CHART, values)
-            container, = pods.pod_spec(of_kind(objects, "StatefulSet")[0])["containers"]
-            self.assertEqual(level, [one["value"] for one in container["env"]
-                                     if one["name"] == "HOLDFAST_INITIAL_FEATURE_LEVEL"])
-            self.assertNotIn("initial_feature_level", json.dumps(objects))
+    def test_the_initial_level_of_release_0_4_0_is_accepted_and_changes_nothing(self):
+        expected = helm.render(CHART, VARIANTS["cluster"])
+        for level in ("latest", 5):
+            values = {**VARIANTS["cluster"], "cluster": {"initialFeatureLevel": level}}
+            self.assertEqual(helm.render(CHART, values), expected)
 
     def test_a_changed_identity_replaces_only_pods_that_cannot_reload_it(self):
         fewer = {"auth": {**SECURE["auth"], "identities": [{"name": "admin"}]}}
-        for values, change, replaces in (({}, fewer, False), ({"image": {"tag": "0.3.0"}}, fewer, True),
+        for values, change, replaces in (({}, fewer, False),
                                          ({"server": {"settings": {"reload_identities": False}}}, fewer, True),
                                          ({"insecure": True}, {"auth": {}}, True)):
             before, after = (of_kind(helm.render(CHART, {**SECURE, **values, **each}), "StatefulSet")[0]["spec"]

@@ -25,7 +25,7 @@ class Compose(harness.TestCase):
     def setUp(self):
         super().setUp()
         self.network = containers.Network(self, NODES)
-        self.hosts = {name: self.network.add_host(address) for name, address in NODES.items()}
+        self.hosts = {name: self.network.add_host(address) for name, address in {**NODES, "found": "10.77.0.9"}.items()}
         self.nodes = {}
 
     def volume(self, name):
@@ -55,6 +55,8 @@ class Compose(harness.TestCase):
         setup = self.container("setup")
         self.assertEqual(setup.finish(), 0, setup.logged())
         self.nodes = {name: self.container(name).start() for name in NODES}
+        found = self.container("found")
+        self.assertEqual(found.finish(), 0, found.logged() + self.logs())
 
     def logs(self):
         return "".join(f"\n== {name}\n{node.logged()[-4000:]}" for name, node in self.nodes.items())
@@ -110,6 +112,21 @@ class Compose(harness.TestCase):
         self.wait_until_healthy()
         self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
         self.assertGreater(int(self.holdfast("acquire", "c")["fencing_token"]), 1000)
+
+    def test_a_copy_of_the_setup_volume_from_before_the_first_start_founds_nothing(self):
+        for _ in range(2):  # The nodes have failed to start, for example because a port was in use.
+            self.assertEqual(self.container("setup").finish(), 0)
+        output_of("cp", "-a", self.volume("setup"), self.path("stored"))
+        self.up()
+        self.assertEqual(self.holdfast("acquire", "a")["fencing_token"], "1")
+
+        for node in self.nodes.values():
+            node.kill()
+        for name in ("setup", *NODES):
+            shutil.rmtree(self.volume(name))
+        output_of("cp", "-a", self.path("stored"), self.volume("setup"))
+        self.up()
+        self.assert_nodes_wait()
 
     def test_the_nodes_run_unattended_and_admit_a_new_identity_on_their_one_port(self):
         self.up()

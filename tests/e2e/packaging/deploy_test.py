@@ -57,12 +57,6 @@ class Case(harness.TestCase):
             self.assertEqual(bytes_of(config["etcd"]["quota_bytes"]), quota)
             self.assertGreater(quota, 2 * 8 * bytes_of(config["snapshot_bytes"]))
 
-    def assert_starts_at_the_latest_level(self, environment: dict[str, str], arguments: list[str]) -> None:
-        """The level is in the environment, because an older image would refuse the setting."""
-        for env, level in ((environment, "latest"), ({}, "1")):
-            answer = harness.run("server", *arguments, "--print-config", env=env)
-            self.assertEqual(level, tomllib.loads(answer.out)["initial_feature_level"])
-
 
 def bytes_of(size: str) -> int:
     number, unit = re.fullmatch(r"(\d+)([KMG]iB)", size).groups()
@@ -139,11 +133,6 @@ class Kubernetes(Case):
         answer = harness.run("server", *self.arguments(), "--print-config")
         self.assertEqual(0, answer.code, answer)
         self.assertIn('address = "holdfast-0.holdfast.holdfast.svc:7430"', answer.out)
-
-    def test_a_new_cluster_has_every_feature(self) -> None:
-        container, = self.of_kind("StatefulSet")["holdfast"]["spec"]["template"]["spec"]["containers"]
-        environment = {one["name"]: one["value"] for one in container["env"] if "value" in one}
-        self.assert_starts_at_the_latest_level(environment, self.arguments())
 
     def test_grpc_accepts_the_documented_certificate_for_the_addresses_of_a_node(self) -> None:
         with open(os.path.join(KUBERNETES, "kustomization.yaml"), encoding="utf-8") as file:

@@ -357,12 +357,12 @@ class Installation(OnThisMachine):
             self.assertEqual((path.owner(), path.group(), path.stat().st_mode & 0o777), (owner, "holdfast", mode), path)
 
         lock = ("lock", "db", "--profile", "holdfast-cluster/admin", "--", "sh", "-c", "echo $HOLDFAST_FENCING_TOKEN")
-        self.server = self.run_unit("holdfast", "holdfast is ready", prefix=network.enter())
+        self.server = self.run_unit("holdfast", "the supervisor has started", prefix=network.enter())
+        holdfast("cluster", "found", "--profile", "holdfast-cluster/admin")
         first = int(holdfast(*lock))
         children = " ".join(path.read_text() for path in pathlib.Path(f"/proc/{self.server.process.pid}").glob(
             "task/*/children")).split()
         self.assertIn("/usr/libexec/" + ETCD, [os.readlink(f"/proc/{child}/exe") for child in children])
-        self.assertFalse((credentials / "permit").exists())
 
         # An upgrade keeps the cluster's configuration and its data.
         dpkg("-i", PACKAGE, package_of("holdfast-etcd"))

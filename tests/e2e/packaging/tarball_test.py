@@ -115,6 +115,8 @@ class MinimalSystem(harness.TestCase):
         for name in names:
             output_of("cp", "-a", homes["a.test"][0] / "holdfast-cluster" / name, homes[name][0])
         servers = [on(name, f"holdfast server --config {name}/holdfast.toml").start() for name in names]
+        found = on("a.test", "holdfast cluster found --profile holdfast-cluster/admin")
+        self.assertEqual(found.finish(), 0, "\n".join(one.logged() for one in (found, *servers)))
         lock = on("a.test", "holdfast lock db --profile holdfast-cluster/admin -- sh -c 'echo token $HOLDFAST_FENCE'")
         self.assertEqual(lock.finish(), 0, "\n".join(one.logged() for one in (lock, *servers)))
         ended = time.monotonic()
@@ -157,11 +159,9 @@ class MinimalSystem(harness.TestCase):
                     "/var/log/" + unit["LogsDirectory"])
         mounts = {"/etc": (etc, "ro"), "/usr": (usr, "ro"), "/admin": (home / "holdfast-cluster/admin", "ro")}
         mounts |= {path: (folders[path[:4]] / path[5:], "rw") for path in writable}
-        permit = etc / "holdfast/credentials/permit"
-        self.assertTrue(permit.exists())
         service = containers.Container(self, ROOT, unit["ExecStart"].split(), user="900:900", env=env, mounts=mounts)
-        service.start("holdfast is ready").output("holdfast", "lock", "db", "--profile", "/admin", "--", "true")
-        self.assertFalse(permit.exists())
+        service.start("the supervisor has started").output("holdfast", "cluster", "found", "--profile", "/admin")
+        service.output("holdfast", "lock", "db", "--profile", "/admin", "--", "true")
         self.assertEqual(service.stop(), 0, service.logged())
 
     def test_all_programs_with_tls_and_dns(self):

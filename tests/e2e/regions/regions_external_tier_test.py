@@ -63,6 +63,7 @@ class ExternalTier(harness.TestCase):
         supervisor = self.launch(name, [harness.BINARY, "server", "--config", machine / "holdfast.toml"],
                                  "the supervisor has started")
         self.addCleanup(supervisor.stop)
+        self.json(name, "cluster", "found")
 
     def run_in(self, region, *words, profile="admin"):
         return harness.run(*words, "--profile", self.path(f"{region}/{profile}"), "-o", "json")

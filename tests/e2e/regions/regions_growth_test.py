@@ -147,7 +147,7 @@ class Running(Case):
 
     def test_a_running_cluster_becomes_the_first_region(self):
         world = self.deployment({**LAYOUT, "us": "d"}, round_trip=0.02)
-        world.init("--no-permit", "--nodes", sites.hosts_of("abc"))
+        world.init("--nodes", sites.hosts_of("abc"))
         world.deploy("abc")
         world.json("cluster", "found")
         world.json("identity", "add", "shop")
@@ -190,6 +190,7 @@ class Running(Case):
     def test_a_region_that_cannot_reach_its_tier_is_not_healthy(self):
         cluster = self.cluster("--region", "eu", "--global", "f.example:2379", names="a", start=False)
         cluster.deploy("a")
+        self.in_background(cluster, "cluster", "found")
         cluster.wait_status(lambda status: "grants no lock" in str(status["problems"]), "the problem")
         self.assertEqual(cluster["a"].run("cluster", "status").code, FAILED)
         self.assertFalse(cluster.json("cluster", "found", "--timeout", "1s")["healthy"])

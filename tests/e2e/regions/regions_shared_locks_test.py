@@ -12,7 +12,7 @@ class SharedLocksInDomain(regions_operating_test.RegionCase):
     def setUp(self) -> None:
         super().setUp()
         store = self.etcd("store")
-        self.a, self.b = (self.region(name, store, store, "--set", "initial_feature_level=latest") for name in "ab")
+        self.a, self.b = (self.region(name, store, store) for name in "ab")
         self.until_done(self.a, "namespace", "create", NAMESPACE, "--lock-delay", "0s")
         self.until_done(self.a, "region", "freeze", "eu")  # This prevents a promotion on a busy machine.
         self.until_done(self.b, "describe", "gpus", "-n", NAMESPACE)
