@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -135,8 +134,7 @@ func (c *Client) acquireInRounds(ctx context.Context, name string, o options) (*
 }
 
 // hasLostItsPlace reports whether a request has failed only because its client was out of touch with
-// the service (rule C19). Below feature level 6, a dropped waiter gets no cause. A session that the
-// request did not name is that of an agent.
+// the service (rule C19). A session that the request did not name is that of an agent.
 func (o options) hasLostItsPlace(err *Error) bool {
 	if !err.refusal || err.Cause == "CANCELLED" || err.Cause == "BROKEN" || err.Cause == "REVOKING" {
 		return false
@@ -265,9 +263,6 @@ func (a *acquisition) run(ctx context.Context, call *call) (*lockState, *Error) 
 		return nil, err
 	}
 	c.watermark.finish(a.sequence)
-	if err != nil && a.options.mode.shared {
-		err = explainOldService("a shared lock", 6, err)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -332,7 +327,7 @@ func (a *acquisition) newLock() *lockState {
 		keeper: keeper{
 			client: a.client,
 			kind:   kindLock,
-			name:   readableName(a.result.Name, a.result.Resource),
+			name:   a.result.Name,
 			token:  grant.FencingToken,
 			shared: a.options.mode.shared,
 			parent: a.options.session,
@@ -353,10 +348,6 @@ func (a *acquisition) newLock() *lockState {
 	lock.send = lock.renewLease
 	if a.options.campaign != nil {
 		lock.kind = kindLeadership
-	}
-	// An old server sends no fence. A reader's own token would make guards reject the other readers.
-	if lock.fence == "" && !lock.shared {
-		lock.fence = strconv.FormatUint(grant.FencingToken, 10) + "@" + a.result.Resource
 	}
 	return lock
 }

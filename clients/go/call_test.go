@@ -105,10 +105,7 @@ func TestPauses(t *testing.T) {
 func TestAllowDecisions(t *testing.T) {
 	m := newMock(t)
 	m.on("allow",
-		func(e *exchange) {
-			e.writer.Header().Set("RateLimit", `"rate";r=4;t=10`)
-			e.reply(`{"allowed": true}`)
-		},
+		replying(`{"allowed": true, "remaining": 4}`),
 		func(e *exchange) { e.fail(429, `{"reason": "EMPTY", "retry_after": "10s"}`) },
 		func(e *exchange) {
 			e.writer.Header().Set("Retry-After", "2")
@@ -149,21 +146,12 @@ func TestAllowIsNeverWrittenTwice(t *testing.T) {
 	equal(t, m.count("allow"), 4)
 }
 
-func TestAllowOmitsTheNamespaceForAnEarlierAgent(t *testing.T) {
+func TestAllowSendsOnlyANamespaceOtherThanTheDefault(t *testing.T) {
 	m := newMock(t)
-	m.on("allow", func(e *exchange) {
-		if e.fields["namespace"] == nil {
-			e.reply(`{"allowed": true}`)
-			return
-		}
-		e.fail(400, `{"reason": "INVALID_ARGUMENT", "field": "body", "detail": "the body has an unknown field: namespace"}`)
-	})
-	client := m.client(Config{Namespace: "shop"})
-	for i := 0; i < 2; i++ {
-		_, err := client.Allow(ctx, "api")
-		must(t, err)
-	}
-	equal(t, m.count("allow"), 3)
+	mustAllow(t, m.client(Config{Namespace: "shop"}))
+	mustAllow(t, m.client(Config{}))
+	equal(t, fmt.Sprint(m.await("allow", 1).fields), "map[namespace:shop pool:api]")
+	equal(t, fmt.Sprint(m.await("allow", 2).fields), "map[pool:api]")
 }
 
 func TestConnectionsToAnAgentStayOpen(t *testing.T) {

@@ -31,9 +31,8 @@ type Client struct {
 	// simulation is nil unless the client belongs to an in-memory service.
 	simulation *simulation
 
-	home               atomic.Pointer[string]
-	waitMax            atomic.Int64 // The longest wait that the namespace is believed to accept.
-	omitQuotaNamespace atomic.Bool
+	home    atomic.Pointer[string]
+	waitMax atomic.Int64 // The longest wait that the namespace is believed to accept.
 
 	// tasks counts what Close waits for: running calls, leases and sessions that have not been
 	// released, and cleanups. A new task needs either an open client or another running task.

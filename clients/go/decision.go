@@ -3,8 +3,6 @@ package holdfast
 import (
 	"encoding/json"
 	"net/http"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -113,8 +111,6 @@ func readDecision(r *response) (Decision, *Error) {
 	}
 	if body.Results != nil {
 		d.results = readResults(body.Results)
-	} else if body.Capacity == nil {
-		d.readHeaders(r.header)
 	}
 	return d, err
 }
@@ -142,39 +138,6 @@ func refusalReason(r *response) string {
 		return problem.Reason
 	}
 	return ""
-}
-
-var (
-	statePattern  = regexp.MustCompile(`;\s*r=(\d+)(?:;t=(\d+))?`)
-	policyPattern = regexp.MustCompile(`^"rate";q=(\d+);w=(\d+)(?:, "burst";q=(\d+))?`)
-)
-
-// readHeaders sets the limit, the remainder and the reset time, which an earlier release states only
-// in its headers.
-func (d *Decision) readHeaders(header http.Header) {
-	state := matchNumbers(statePattern, header.Get("RateLimit"))
-	policy := matchNumbers(policyPattern, header.Get("RateLimit-Policy"))
-	remaining, seconds, quota, window, burst := state[0], state[1], policy[0], policy[1], policy[2]
-	d.Remaining, d.Limit = int64(remaining), quota
-	if burst >= 0 {
-		// For a token bucket, t is only the time until the next token.
-		d.Limit, seconds = burst, (burst-remaining)*window/quota
-	}
-	if d.Counted && quota > 0 && remaining >= 0 && seconds > 0 && seconds < never.Seconds() {
-		d.ResetAfter = time.Duration(seconds * float64(time.Second))
-	}
-}
-
-// matchNumbers returns the value of each group of the pattern, or -1 for one that has not matched.
-func matchNumbers(pattern *regexp.Regexp, text string) []float64 {
-	groups, numbers := pattern.FindStringSubmatch(text), make([]float64, pattern.NumSubexp())
-	for i := range numbers {
-		numbers[i] = -1
-		if groups != nil && groups[i+1] != "" {
-			numbers[i], _ = strconv.ParseFloat(groups[i+1], 64)
-		}
-	}
-	return numbers
 }
 
 func milliseconds(count *int64) time.Duration {

@@ -95,7 +95,7 @@ func (c *Client) Describe(ctx context.Context, name string) (Description, error)
 		return Description{}, err
 	}
 	d := Description{
-		Name:        readableName(r.Name, r.Resource),
+		Name:        r.Name,
 		Holder:      holderOf(r.Holder),
 		Sharing:     sharingOf(r.Sharing),
 		DelayLeft:   time.Duration(r.DelayLeft),
@@ -150,14 +150,6 @@ func holderOf(h *wire.Holder) *Holder {
 		Metadata:    h.Metadata,
 		Share:       shareOf(h.Shared, h.Slot),
 	}
-}
-
-// readableName falls back to the escaped spelling, which is all that an older server sends.
-func readableName(name, resource string) string {
-	if name == "" {
-		return resource
-	}
-	return name
 }
 
 func optionalCause(cause wire.Cause) string {

@@ -169,16 +169,6 @@ func invalidArgument(field, limit, format string, args ...any) *Error {
 	return err
 }
 
-// explainOldService says what a feature needs, if err means that the service lacks it.
-func explainOldService(feature string, level int, err *Error) *Error {
-	if err.Code != codeUnsupported {
-		return err
-	}
-	lastWithout := map[int]string{6: "0.2.0", 7: "0.3.0"}[level]
-	return newError(codeUnsupported, "%s needs feature level %d, and servers and agents newer than %s: %s",
-		feature, level, lastWithout, err.Message)
-}
-
 // contextError returns nil while ctx has not ended.
 func contextError(ctx context.Context) *Error {
 	err := ctx.Err()

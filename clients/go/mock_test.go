@@ -78,8 +78,9 @@ func (e *exchange) stream(events ...string) {
 }
 
 func (e *exchange) grant(provisional bool) {
-	e.reply(fmt.Sprintf(`{"resource": %q, "added_later": 1, "granted": {"lease_id": "secret-lease", "fencing_token": "%d",
-		"ttl": "30s", "remaining": "30s", "provisional": %t}}`, e.resource(), e.number, provisional))
+	e.reply(fmt.Sprintf(`{"resource": %[1]q, "name": %[1]q, "added_later": 1, "granted": {"lease_id": "secret-lease",
+		"fencing_token": "%[2]d", "fence": "%[2]d@%[1]s", "ttl": "30s", "remaining": "30s", "provisional": %[3]t}}`,
+		e.resource(), e.number, provisional))
 }
 
 func (e *exchange) resource() any {

@@ -43,7 +43,7 @@ type Once struct {
 func OncePer(period time.Duration) Once { return Once{period: period} }
 
 // OncePerCalendar runs a job once in each day, week or month of an IANA time zone, such as
-// "Europe/London". The service's clock decides which period it is. It needs feature level 7.
+// "Europe/London". The service's clock decides which period it is.
 func OncePerCalendar(calendar Calendar, timeZone string) Once {
 	return Once{period: calendarLengths[calendar], calendar: calendar, timeZone: timeZone}
 }
@@ -69,13 +69,6 @@ func (o Once) check() *Error {
 			"remember is %v; write a duration such as time.Hour", o.remember)
 	}
 	return checkUTF8("key", o.key)
-}
-
-// mayHaveLeftPeriod reports whether an older service, which knows only the current period, may have
-// responded about a later one than the call's.
-func (o Once) mayHaveLeftPeriod(elapsed time.Duration, wall time.Time) bool {
-	lead := shorter(30*time.Second, o.period/2)
-	return elapsed >= time.Second && elapsed > (time.Duration(wall.UnixNano())+lead)%o.period
 }
 
 // Run describes the successful run of a job.
@@ -104,8 +97,7 @@ type Job func(ctx context.Context, lock *Lock, key string) error
 // turn comes in the next one. Shortly before that one ends, it gives up with [ErrRunMissed].
 //
 // The options, the job's context and the other errors are those of [Client.WithLock]. In addition,
-// the error matches [ErrRunNotRecorded] if the job has returned nil but may run again, and
-// [ErrUnsupported] if the service is below feature level 6, or 7 for a calendar period.
+// the error matches [ErrRunNotRecorded] if the job has returned nil but may run again.
 func (c *Client) RunOnce(ctx context.Context, name string, once Once, job Job, options ...Option) (Run, error) {
 	o := c.readOptions(options)
 	o.scoped = true
@@ -166,43 +158,21 @@ func (r *runner) checkFirst(ctx context.Context) *Error {
 		message.Elapsed = wire.Duration(budget.elapsed())
 		return message
 	})
-	if err != nil && once.calendar != "" {
-		return explainOldService("a calendar period", 7, err)
-	}
-	if err != nil && err.Code == codeUnsupported {
-		due, err = r.checkRun(ctx, budget.retryTime(budget.start), wire.CheckRunRequest{Period: message.Period})
-		if err == nil && once.mayHaveLeftPeriod(budget.elapsed(), time.Now()) {
-			r.result = Run{}
-			err = r.missed()
-			err.Message += "; the service has responded only in the next period, and is too old to check an earlier one"
-			return err
-		}
-	}
 	if due == nil {
 		return err
 	}
 	r.once.key, r.once.remember = due.Key, time.Duration(due.Remember)
-	if due.TimeLeft != 0 {
-		budget.deadline = budget.start + time.Duration(message.Elapsed+due.TimeLeft)
-	}
+	budget.deadline = budget.start + time.Duration(message.Elapsed+due.TimeLeft)
 	return nil
 }
 
 // checkKey looks for a success under the call's key, and under no other.
 func (r *runner) checkKey(ctx context.Context, retryTime time.Duration) *Error {
-	_, err := r.checkRun(ctx, retryTime, wire.CheckRunRequest{Key: r.once.key, Remember: wire.Duration(r.once.remember)})
-	return err
-}
-
-func (r *runner) checkRun(
-	ctx context.Context, retryTime time.Duration, message wire.CheckRunRequest,
-) (*wire.CheckRunResponseDue, *Error) {
-	message.Namespace, message.Resource = r.client.namespace, r.name
-	due, err := r.check(ctx, "locks/check-run", retryTime, func() any { return message })
-	if err != nil {
-		return nil, explainOldService("running a job once", 6, err)
+	message := wire.CheckRunRequest{
+		Namespace: r.client.namespace, Resource: r.name, Key: r.once.key, Remember: wire.Duration(r.once.remember),
 	}
-	return due, nil
+	_, err := r.check(ctx, "locks/check-run", retryTime, func() any { return message })
+	return err
 }
 
 // check returns what is due or an error, or else stores an earlier success in r.result.

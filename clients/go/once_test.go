@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 )
 
 func dueFor(key string) func(*exchange) {
-	return replying(`{"due": {"key": "` + key + `", "remember": "7200s"}}`)
+	return replying(`{"due": {"key": "` + key + `", "remember": "7200s", "time_left": "5000s"}}`)
 }
 
 var alreadyDone = replying(`{"done": {"key": "k", "owner": "bob", "fencing_token": "7",
@@ -122,14 +121,14 @@ func TestRunOnceReportsAMissingRecord(t *testing.T) {
 func TestRunOnceFailsBeforeTheLock(t *testing.T) {
 	m := newMock(t)
 	m.on("locks/check-run",
-		func(e *exchange) { e.fail(409, `{"reason": "FAILED_PRECONDITION", "field": "level"}`) },
+		func(e *exchange) { e.fail(409, `{"reason": "FAILED_PRECONDITION"}`) },
 		func(e *exchange) { e.fail(404, `{"reason": "NOT_FOUND", "field": "path"}`) },
 		func(e *exchange) { e.fail(404, `{"reason": "NOT_FOUND", "field": "namespace"}`) },
 		refusing("TENANT_LIMIT"), m.after(time.Minute, replying("{}")))
 	client := m.client(Config{})
 	for _, code := range []string{"UNSUPPORTED", "UNSUPPORTED", "NOT_FOUND", "TENANT_LIMIT", "UNAVAILABLE"} {
 		_, err := client.RunOnce(ctx, "job", OnceFor("k", time.Hour), forbiddenJob(t), NoWait())
-		equal(t, strings.Contains(failsWith(t, err, code).Message, "feature level 6"), code == "UNSUPPORTED")
+		failsWith(t, err, code)
 	}
 	for _, once := range []Once{{}, OncePer(3600), OncePer(-time.Hour), OnceFor("k", 0), OnceFor("\xff", time.Hour),
 		OncePerCalendar(Day, ""), OncePerCalendar("", "UTC"), OncePerCalendar("YEAR", "UTC")} {
@@ -140,35 +139,16 @@ func TestRunOnceFailsBeforeTheLock(t *testing.T) {
 	equal(t, m.count("locks/acquire"), 0)
 }
 
-func TestRunOnceAtAnOlderService(t *testing.T) {
+func TestRunOnceEndsAtAnErrorOfItsFirstCheck(t *testing.T) {
 	m := newMock(t)
-	m.on("locks/check-period", failing(404, `{"reason": "NOT_FOUND", "field": "path"}`))
+	m.on("locks/check-period", failing(409, `{"reason": "FAILED_PRECONDITION"}`))
 	client := m.client(Config{})
-	_, err := client.RunOnce(ctx, "job", OncePerCalendar(Week, "Asia/Tokyo"), forbiddenJob(t))
-	equal(t, strings.Contains(failsWith(t, err, "UNSUPPORTED").Message, "feature level 7"), true)
-	equal(t, fmt.Sprint(m.await("locks/check-period", 1).fields), "map[calendar:WEEK resource:job time_zone:Asia/Tokyo]")
-	_, err = client.RunOnce(ctx, "job", OncePer(time.Minute), idleJob)
-	must(t, err)
-	equal(t, fmt.Sprint(m.await("locks/check-run", 1).fields), "map[period:60s resource:job]")
-	equal(t, m.await("locks/acquire", 1).fields["wait"].(string), "60s")
-	equal(t, fmt.Sprint(m.await("locks/check-run", 2).fields), "map[key:k remember:60s resource:job]")
-}
-
-func TestALateResponseOfAnOlderServiceCountsOnlyWithinThePeriod(t *testing.T) {
-	hourly, boundary := OncePer(time.Hour), time.Unix(3600*500_000-30, 0)
-	equal(t, hourly.mayHaveLeftPeriod(900*time.Millisecond, boundary), false)
-	equal(t, hourly.mayHaveLeftPeriod(600*second, boundary.Add(600*second)), false)
-	equal(t, hourly.mayHaveLeftPeriod(601*second, boundary.Add(600*second)), true)
-	equal(t, OncePer(10*second).mayHaveLeftPeriod(second, time.Unix(1005, 0)), true)
-	for _, response := range []func(*exchange){dueFor("next"), alreadyDone} {
-		m := newMock(t)
-		m.on("locks/check-period", failing(404, `{"reason": "NOT_FOUND", "field": "path"}`))
-		m.on("locks/check-run", m.after(time.Hour, response))
-		run, err := m.client(Config{}).RunOnce(ctx, "job", hourly, forbiddenJob(t))
-		equal(t, strings.Contains(failsWith(t, err, "RUN_MISSED", ErrRunMissed, ErrHeld).Message, "too old"), true)
-		equal(t, run, Run{})
-		equal(t, m.count("locks/acquire"), 0)
+	for _, once := range []Once{OncePerCalendar(Week, "Asia/Tokyo"), OncePer(time.Minute)} {
+		_, err := client.RunOnce(ctx, "job", once, forbiddenJob(t))
+		failsWith(t, err, "UNSUPPORTED")
 	}
+	equal(t, fmt.Sprint(m.await("locks/check-period", 1).fields), "map[calendar:WEEK resource:job time_zone:Asia/Tokyo]")
+	equal(t, m.count("locks/check-run"), 0)
 }
 
 func TestRunOnceMissesItsRun(t *testing.T) {

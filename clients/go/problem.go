@@ -84,7 +84,7 @@ func problemError(problem wire.Problem) *Error {
 	code, known := codeOfStatus[status]
 	switch {
 	case code == codeNotFound && problem.Field == "path":
-		code = codeUnsupported // The service is older than the route.
+		code = codeUnsupported // The endpoint does not offer the route.
 	case known:
 	case status >= 400 && status < 500:
 		code = codeInvalidArgument

@@ -2,7 +2,6 @@ package holdfast
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"example.com/holdfast/internal/wire"
@@ -18,7 +17,7 @@ const simulatedSleepStep = 5 * time.Millisecond
 // after a service that has responded to this client went away.
 //
 // An agent decides for the pools of its own namespace. If [Config.Namespace] names another one than
-// that or "default", Allow fails with [ErrInvalidArgument]. Agents of earlier releases do not check.
+// that or "default", Allow fails with [ErrInvalidArgument].
 func (c *Client) Allow(ctx context.Context, pool string, options ...QuotaOption) (Decision, error) {
 	o := quotaOptions{call: quotaCallOptions{timeout: c.timeout}}.with(options)
 	if err := o.check(); err != nil {
@@ -199,7 +198,7 @@ func (c *Client) newQuotaCall(timeout time.Duration, policy OutagePolicy) *call 
 }
 
 func (c *Client) decide(ctx context.Context, call *call, message wire.AllowRequest) (Decision, *Error) {
-	if c.namespace != "default" && !c.omitQuotaNamespace.Load() {
+	if c.namespace != "default" {
 		message.Namespace = c.namespace
 	}
 	var decision Decision
@@ -208,20 +207,8 @@ func (c *Client) decide(ctx context.Context, call *call, message wire.AllowReque
 		decision, err = readDecision(r)
 		return err
 	}
-	err := c.send(ctx, call)
-	if err == nil || err.refusal {
-		return decision, nil
-	}
-	// An earlier release rejects a field that it does not know before it takes anything, so a second
-	// request is safe.
-	_, unknown, found := strings.Cut(err.Message, "unknown field: ")
-	switch {
-	case !found || err.Code != codeInvalidArgument || err.Field != "body":
+	if err := c.send(ctx, call); err != nil && !err.refusal {
 		return Decision{}, err
-	case unknown != "namespace" || message.Namespace == "":
-		return Decision{}, newError(codeUnsupported, "%s needs a server or agent newer than 0.2.0", unknown)
 	}
-	c.omitQuotaNamespace.Store(true)
-	message.Namespace, call.arrived = "", false
-	return c.decide(ctx, call, message)
+	return decision, nil
 }

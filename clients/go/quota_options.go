@@ -124,7 +124,7 @@ func (o quotaOptions) check() *Error {
 	return checkUTF8("key", o.price.Key)
 }
 
-// roundCost rounds to thousandths, but never down to 0. An earlier release would reject 0.1 + 0.2.
+// roundCost rounds to thousandths, but never down to 0. The in-memory service relies on this.
 func roundCost(cost float64) float64 {
 	if !(cost > 0 && cost < 1e12) {
 		return cost

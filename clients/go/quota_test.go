@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// The conformance suite covers whole decisions and turns. These tests cover the requests, earlier
-// releases, agents and probes.
+// The conformance suite covers whole decisions and turns. These tests cover the requests, agents and
+// probes.
 
 var admitting = replying(`{"allowed": true}`)
 
@@ -64,24 +64,6 @@ func TestTimesOfARefusalAreExact(t *testing.T) {
 		Reason: "EMPTY", RetryAfter: second / 10, Limit: 5, Used: 4.5, ResetAfter: 1250 * time.Millisecond,
 		Window: 60, Counted: true,
 	})
-}
-
-func TestEarlierReleaseHasItsFiguresInHeadersAndRejectsNewOptions(t *testing.T) {
-	m := newMock(t)
-	client := m.client(Config{})
-	for policy, want := range map[string]string{`"rate";q=10;w=60`: "10 4 7s", `"rate";q=2;w=1, "burst";q=9;w=5`: "9 4 2.5s"} {
-		policy := policy
-		m.on("allow", func(e *exchange) {
-			e.writer.Header().Set("RateLimit", `"rate";r=4;t=7`)
-			e.writer.Header().Set("RateLimit-Policy", policy)
-			admitting(e)
-		})
-		d := mustAllow(t, client)
-		equal(t, fmt.Sprint(d.Limit, d.Remaining, d.ResetAfter), want)
-	}
-	m.on("allow", failing(400, `{"reason": "INVALID_ARGUMENT", "field": "body", "detail": "an unknown field: wait"}`))
-	_, err := client.Allow(ctx, "api", WaitForTurn(second), OnUnavailable(FailOpen))
-	equal(t, failsWith(t, err, "UNSUPPORTED").Message, "wait needs a server or agent newer than 0.2.0")
 }
 
 func TestTurnIsBeforeTheDeadlineAndCloseEndsItsSleep(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 const maxLimit = 1_000_000
 
 // Shared lets other shared holders hold the lock at the same time. An exclusive request waits for
-// all of them, and later shared requests wait behind it. The call fails with [ErrUnsupported] if the
-// service is below feature level 6. Elections and [Client.RunOnce] are always exclusive.
+// all of them, and later shared requests wait behind it. Elections and [Client.RunOnce] are always
+// exclusive.
 func Shared() Option { return func(o *options) { o.mode.shared = true } }
 
 // Limit makes the lock a semaphore: at most this many permits are in use while the caller holds it.

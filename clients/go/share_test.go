@@ -17,7 +17,7 @@ func grantingShared(e *exchange) {
 	if e.fields["limit"] != nil {
 		slot = fmt.Sprintf(`"slot": 0, "slot_fence": "%d@%s/0",`, e.number, e.resource())
 	}
-	e.reply(fmt.Sprintf(`{"resource": %[1]q, "granted": {"lease_id": "secret-lease", "fencing_token": "%d", %s
+	e.reply(fmt.Sprintf(`{"resource": %[1]q, "name": %[1]q, "granted": {"lease_id": "secret-lease", "fencing_token": "%d", %s
 		"fence": "1@%[1]s", "shared": {"permits": 1, "generation": "1"}, "ttl": "30s", "remaining": "30s"}}`,
 		e.resource(), e.number, slot))
 }
@@ -85,18 +85,13 @@ func TestSharedRequestKeepsItsRouteThroughRetriesAndItsWithdrawal(t *testing.T) 
 	must(t, lock.Release(ctx))
 }
 
-func TestServiceWithoutSharedLocksIsExplainedAndNotAskedAgain(t *testing.T) {
+func TestPermanentErrorEndsASharedRequest(t *testing.T) {
 	m, client := newSharingMock(t)
 	m.on(acquireShared,
-		func(e *exchange) { e.fail(404, `{"reason": "NOT_FOUND", "field": "path"}`) },
-		func(e *exchange) { e.fail(409, `{"reason": "FAILED_PRECONDITION", "field": "level"}`) },
-		func(e *exchange) { e.fail(404, `{"reason": "NOT_FOUND", "field": "namespace"}`) })
-	for i := 0; i < 2; i++ {
-		failure := failsWith(t, receive(t, startLock(ctx, client, Limit(2))), "UNSUPPORTED", ErrUnsupported)
-		equal(t, strings.HasPrefix(failure.Message, "a shared lock needs feature level 6"), true)
-	}
+		failing(409, `{"reason": "FAILED_PRECONDITION"}`), failing(404, `{"reason": "NOT_FOUND", "field": "namespace"}`))
+	failsWith(t, receive(t, startLock(ctx, client, Limit(2))), "UNSUPPORTED", ErrUnsupported)
 	failsWith(t, receive(t, startLock(ctx, client, Limit(2))), "NOT_FOUND")
-	equal(t, m.count(acquireShared), 3)
+	equal(t, m.count(acquireShared), 2)
 	equal(t, m.count("locks/acquire"), 0)
 }
 

@@ -49,7 +49,7 @@ func started(index int) string {
 }
 
 func change(name string, index int, isLast bool) string {
-	event := fmt.Sprintf("event: change\ndata: {\"event\": {\"kind\": \"GRANTED\", \"resource\": %q, \"index\": \"%d\"}}", name, index)
+	event := fmt.Sprintf("event: change\ndata: {\"event\": {\"kind\": \"GRANTED\", \"name\": %q, \"index\": \"%d\"}}", name, index)
 	if isLast {
 		event += fmt.Sprint("\nid: ", index)
 	}

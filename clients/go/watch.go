@@ -161,7 +161,7 @@ func eventOf(e *wire.WatchEvent) Event {
 	return Event{
 		Kind:    EventKind(e.Kind),
 		Index:   e.Index,
-		Name:    readableName(e.Name, e.Resource),
+		Name:    e.Name,
 		Token:   e.FencingToken,
 		Owner:   e.Owner,
 		Cause:   optionalCause(e.Cause),

@@ -23,7 +23,7 @@ type run struct {
 	forgetsAt time.Duration
 }
 
-// checkRun takes only a key, because clients send a period here only to older servers.
+// checkRun takes only a key, because the client sends a period only to checkPeriod.
 func (s *MemoryService) checkRun(m wire.CheckRunRequest) any {
 	problem := firstProblem(checkName(m.Resource), checkText("key", m.Key, len(m.Key), 1, 256),
 		checkDuration("remember", m.Remember, maxRemember))

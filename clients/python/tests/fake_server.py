@@ -177,12 +177,13 @@ class FakeServer:
         ttl = fields.get("ttl") or fields.get("lease_id", fields.get("session_id", "30s")).rpartition(" ")[2]
         times, secret = {"ttl": ttl, "remaining": ttl}, f"secret {fields.get('resource')} {ttl}"
         if request.operation == "locks/acquire-shared":
-            return {"resource": fields["resource"],
+            return {"resource": fields["resource"], "name": fields["resource"],
                     "granted": {"lease_id": secret, "fencing_token": "42", "fence": "40@" + fields["resource"],
                                 "shared": {"generation": "40"}, **times}}
         if request.operation in ("locks/acquire", "elections/campaign"):
-            return {"resource": fields["resource"], "from_a_newer_server": 1,
-                    "granted": {"lease_id": secret, "fencing_token": "42", "provisional": self.provisional, **times}}
+            return {"resource": fields["resource"], "name": fields["resource"], "from_a_newer_server": 1,
+                    "granted": {"lease_id": secret, "fencing_token": "42", "fence": "42@" + fields["resource"],
+                                "provisional": self.provisional, **times}}
         return {"opened": {"session_id": secret, "session_fp": "fp", **times}, "renewed": times, "remaining": ttl,
                 "alive": True, "revocations": str(self.revocations), "released": True, "closed": True,
                 "proclaimed": True, "outcome": "WAITER_REMOVED", "state": "FREE", "queue_length": 0, "vacant": True,

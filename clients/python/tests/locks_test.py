@@ -102,8 +102,8 @@ class Acquiring(TestCase):
             self.assertRaisesRegex(holdfast.HoldfastError, "thread", client.lock, "a")
 
     def test_an_acquire_waits_for_the_release_of_the_same_name_in_any_spelling(self):
-        grant = {"lease_id": "secret", "fencing_token": "1", "ttl": "30s", "remaining": "30s"}
-        self.server.script("locks/acquire", Reply({"resource": "A", "granted": grant}))
+        grant = {"lease_id": "secret", "fencing_token": "1", "fence": "1@%41", "ttl": "30s", "remaining": "30s"}
+        self.server.script("locks/acquire", Reply({"resource": "%41", "name": "A", "granted": grant}))
         self.server.script("locks/release", problem(503, "UNAVAILABLE", retry_after="60s"))
         gate, client = self.server.hold_back("locks/release"), self.client()
         client.lock("%41").release()

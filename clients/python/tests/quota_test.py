@@ -1,4 +1,4 @@
-"""Tests what the conformance suite cannot show of rate limits: requests, earlier releases, agents and probes."""
+"""Tests what the conformance suite cannot show of rate limits: requests, agents and probes."""
 
 import asyncio
 import contextlib
@@ -43,16 +43,6 @@ class Requests(TestCase):
         self.server.script("allow", Reply(body, 429, {"Retry-After": "1"}))
         self.assertEqual(vars(self.client().allow("api")), vars(holdfast.Decision(
             False, "EMPTY", 0.1, 0, limit=5, used=4.5, reset_after=1.25, window=60, headers={"Retry-After": "1"})))
-
-    def test_an_earlier_release_has_its_figures_in_headers_and_rejects_new_options(self):
-        client = self.client()
-        for policy, expected in ('"rate";q=10;w=60', (10, 4, 7)), ('"rate";q=2;w=1, "burst";q=9;w=5', (9, 4, 2.5)):
-            self.server.script("allow", Reply(headers={"RateLimit": '"rate";r=4;t=7', "RateLimit-Policy": policy}))
-            decision = client.allow("api")
-            self.assertEqual((decision.limit, decision.remaining, decision.reset_after), expected)
-        self.server.script("allow", problem(400, "INVALID_ARGUMENT", field="body", detail="an unknown field: wait"))
-        with self.assertRaisesRegex(holdfast.Unsupported, "wait needs a server or agent newer"):
-            client.allow("api", wait=1, on_unavailable="allow")
 
 
 class Turns(TestCase):

@@ -7,14 +7,12 @@ import pickle
 import signal
 import sys
 from concurrent.futures import Future, ThreadPoolExecutor
-from unittest import mock
 
 import holdfast
 from fake_server import DEADLINE, Reply, TestCase, in_event_loop, problem, refusal, wait_until
 
 DONE = Reply({"done": {"key": "k", "owner": "ann", "fencing_token": "7",
                        "succeeded_at": "2030-01-01T00:00:01.123456789Z"}})
-NO_ROUTE = problem(404, "NOT_FOUND", field="path")
 
 
 def due(time_left):
@@ -51,13 +49,12 @@ class RunOnce(Case):
         time = datetime.datetime(2030, 1, 1, 0, 0, 1, 123456, datetime.timezone.utc)
         self.assertEqual(self.run_once(wait=0), holdfast.Run(False, "k", None, "ann", 7, time))
 
-    def test_an_old_service_is_unsupported_but_a_missing_namespace_is_not(self):
-        self.server.script("locks/check-period", *[NO_ROUTE] * 3)
-        self.server.script("locks/check-run", NO_ROUTE,
-                           problem(409, "FAILED_PRECONDITION"), problem(404, "NOT_FOUND", field="namespace"))
-        for _ in range(2):
-            self.assertRaisesRegex(holdfast.Unsupported, "feature level 6.*0.2.0", self.run_once)
+    def test_an_error_of_the_first_check_ends_the_call(self):
+        self.server.script("locks/check-period", problem(409, "FAILED_PRECONDITION"),
+                           problem(404, "NOT_FOUND", field="namespace"))
+        self.assertRaises(holdfast.Unsupported, self.run_once)
         self.assertRaises(holdfast.NotFound, self.run_once)
+        self.assertEqual(self.operations(), ["check-period"] * 2)
 
     def test_a_failed_check_under_the_lock_releases_it(self):
         self.server.script("locks/check-run", refusal("TENANT_LIMIT"))
@@ -127,30 +124,6 @@ class Periods(Case):
         self.assertLess(float(first["elapsed"][:-1]), 500)
         self.assertGreater(float(second["elapsed"][:-1]), 500)
         self.assertEqual((second["calendar"], second["time_zone"]), ("WEEK", "Asia/Tokyo"))
-
-    def test_an_older_service_serves_only_fixed_periods(self):
-        self.server.script("locks/check-period", NO_ROUTE, NO_ROUTE)
-        self.assertRaisesRegex(holdfast.Unsupported, "feature level 7", self.run_once, per="day", time_zone="UTC")
-        self.assertTrue(self.run_once(lambda *_: None).ran)
-        self.assertEqual([request.body.get("period") for request in self.server.requests("locks/check-run")],
-                         ["60s", None])
-
-    def test_a_late_response_of_an_older_service_counts_only_within_the_period(self):
-        for body, into_period, missed in (due(0).body, 599, True), (DONE.body, 599, True), (DONE.body, 900, False):
-            self.server.received.clear()
-            self.server.script("locks/check-period", NO_ROUTE)
-            gate = self.server.hold_back("locks/check-run", body=body)
-            with mock.patch("holdfast._run_once.time") as clock:
-                clock.time.return_value = 3600 * 500_000 - 30 + into_period
-                call = self.start(per=3600)
-                self.server.wait_for("locks/check-run")
-                self.skip_time(600)
-                gate.set()
-                if missed:
-                    self.assertRaisesRegex(holdfast.RunMissed, "too old", call.result, DEADLINE)
-                else:
-                    self.assertFalse(call.result(DEADLINE).ran)
-            self.assertEqual(self.operations(), ["check-period", "check-run"])
 
     def test_a_missed_run_is_a_refusal_with_its_key_and_the_last_outage(self):
         self.server.script("locks/check-period", Reply(b"", 404), Reply({"missed": {"key": "old"}}))

@@ -28,16 +28,12 @@ class Requests(TestCase):
         self.assertRaisesRegex(holdfast.InvalidArgument, "list", client.lock_all, LockRequest("a"))
         self.assertEqual(self.server.received, [])
 
-    def test_an_older_service_ends_even_an_endless_wait(self):
-        self.server.script(SHARED, problem(404, "NOT_FOUND", field="path"),
-                           problem(409, "FAILED_PRECONDITION", field="level"),
-                           problem(404, "NOT_FOUND", field="namespace"))
+    def test_a_permanent_error_ends_even_an_endless_wait(self):
+        self.server.script(SHARED, problem(409, "FAILED_PRECONDITION"), problem(404, "NOT_FOUND", field="namespace"))
         with self.client() as client:
-            for _ in range(2):
-                with self.assertRaisesRegex(holdfast.Unsupported, "a shared lock needs feature level 6"):
-                    client.lock("a", shared=True, wait=math.inf)
-            self.assertRaises(holdfast.NotFound, client.lock, "a", shared=True)
-        self.assertEqual([request.operation for request in self.server.received], [SHARED] * 3)
+            for error in holdfast.Unsupported, holdfast.NotFound:
+                self.assertRaises(error, client.lock, "a", shared=True, wait=math.inf)
+        self.assertEqual([request.operation for request in self.server.received], [SHARED] * 2)
 
     def test_a_waiter_that_has_lost_its_place_queues_again_with_its_options(self):
         self.server.script(SHARED, refusal("ACQUIRE_CANCELLED"))

@@ -12,7 +12,7 @@ def started(index):
 
 
 def change(name, index, is_last=True):
-    return "change", {"event": {"index": str(index), "kind": "GRANTED", "resource": name}}, index if is_last else 0
+    return "change", {"event": {"index": str(index), "kind": "GRANTED", "name": name}}, index if is_last else 0
 
 
 def leader(index, token=0, value=""):

@@ -129,10 +129,11 @@ class Calls(TestCase):
         self.assertRaises(holdfast.Unavailable, self.client(timeout=0.05).describe, "a")
 
     def test_a_foreign_response_is_not_used_and_neither_is_its_connection(self):
-        grant = {"lease_id": "foreign", "fencing_token": "7", "ttl": "30s", "remaining": "30s"}
+        grant = {"lease_id": "foreign", "fencing_token": "7", "fence": "7@b", "ttl": "30s", "remaining": "30s"}
         self.server.script("locks/acquire", Reply({"resource": "b", "granted": grant}),
                            Reply({"resource": "%41", "request_id": "other", "granted": grant}),
-                           Reply({"resource": "%41", "request_id": "", "granted": {**grant, "fencing_token": "8"}}))
+                           Reply({"resource": "%41", "name": "A", "request_id": "",
+                                  "granted": {**grant, "fencing_token": "8"}}))
         self.assertEqual(self.client().lock("A").token, 8)
         self.assertEqual([request.connection for request in self.server.received], [0, 1, 2])
 
@@ -267,7 +268,7 @@ class Options(TestCase):
 
 class RateLimits(TestCase):
     def test_a_refusal_is_a_result(self):
-        self.server.script("allow", Reply(headers={"RateLimit": '"rate";r=4;t=1'}),
+        self.server.script("allow", Reply({"allowed": True, "remaining": 4}),
                            problem(429, "EMPTY", retry_after="10s"),
                            problem(503, "NO_LEASE", type="https://iana.org/#temporary-reduced-capacity"))
         client = self.client()
@@ -290,12 +291,9 @@ class RateLimits(TestCase):
         wait_until(lambda: self.server.ended, "the end of the connection")
         self.assertTrue(client.allow("api"))
 
-    def test_an_old_agent_gets_no_namespace_after_it_has_rejected_one(self):
-        self.server.script("allow", problem(400, "INVALID_ARGUMENT", field="body",
-                                            detail="the body has an unknown field: namespace"))
-        client = self.client(namespace="jobs")
-        self.assertTrue(client.allow("api") and client.allow("api"))
-        self.assertEqual([request.body.get("namespace") for request in self.server.received], ["jobs", None, None])
+    def test_only_a_namespace_other_than_the_default_is_sent(self):
+        self.assertTrue(self.client(namespace="jobs").allow("api") and self.client().allow("api"))
+        self.assertEqual([request.body.get("namespace") for request in self.server.received], ["jobs", None])
 
 
 class Agents(TestCase):

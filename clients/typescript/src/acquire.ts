@@ -2,12 +2,7 @@
 import { checkDuration, checkOptionNames, checkType } from "./config.js";
 import { confirm } from "./confirm.js";
 import { formatDuration, parseDuration, toRefusedError } from "./convert.js";
-import {
-  explainSupport,
-  InvalidArgumentError,
-  RefusedError,
-  UnknownOutcomeError,
-} from "./errors.js";
+import { InvalidArgumentError, RefusedError, UnknownOutcomeError } from "./errors.js";
 import { cleanupOptions, Grant, LockLease, type LockRequest, type Origin } from "./grant.js";
 import type { LockOptions } from "./options.js";
 import type { CallOptions, Reply } from "./rpc.js";
@@ -102,7 +97,6 @@ async function acquireWithin(origin: Origin, request: LockRequest, waitMs: numbe
 /** Returns whether a request has failed only because it was out of touch or was overtaken. */
 function hasLostItsPlace({ session }: Origin, error: unknown): boolean {
   if (!(error instanceof RefusedError)) return false;
-  // Below feature level 6, a dropped waiter gets no cause.
   if (DELIBERATE_CAUSES.includes(error.reason ?? "")) return false;
   // A session that the request did not name is that of an agent.
   if (error.code === "SESSION_ENDED") return session === undefined;
@@ -268,11 +262,7 @@ class Acquisition {
   #send(options: CallOptions): Promise<Reply<wire.AcquireResponse>> {
     const { rpc } = this.#origin.scope;
     const { value, share } = this.#request;
-    if (share !== undefined) {
-      return rpc
-        .call("locks/acquire-shared", this.#message, options)
-        .catch((error: unknown) => explainSupport("a shared lock", error));
-    }
+    if (share !== undefined) return rpc.call("locks/acquire-shared", this.#message, options);
     return value === undefined
       ? rpc.call("locks/acquire", this.#message, options)
       : rpc.call("elections/campaign", { acquire: this.#message, value }, options);

@@ -89,11 +89,6 @@ export function toRefusedError(name: string, refusal: wire.Refusal): RefusedErro
   });
 }
 
-/** Returns the readable name. An older server sends only the escaped one. */
-export function toName({ name, resource }: { name?: string; resource?: string }): string {
-  return name === undefined || name === "" ? (resource ?? "") : name;
-}
-
 function toShare({ limit = 0, permits = 1 }: wire.Share): Share {
   return { limit: limit === 0 ? undefined : limit, permits };
 }
@@ -125,7 +120,7 @@ function toHolder(holder: wire.Holder): Holder {
 
 export function toDescription(response: wire.DescribeResponse): LockDescription {
   return {
-    name: toName(response),
+    name: response.name ?? "",
     holder: response.holder && toHolder(response.holder),
     holders: (response.holders ?? []).map(toHolder),
     sharing: response.sharing && toSharing(response.sharing),
@@ -164,7 +159,7 @@ export function toChange(event: wire.WatchEvent): LockChange {
   return {
     type: "change",
     kind: event.kind ?? "",
-    name: toName(event),
+    name: event.name ?? "",
     token: Number(event.fencing_token ?? 0),
     owner: event.owner ?? "",
     cause: toCause(event.cause),

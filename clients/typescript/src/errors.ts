@@ -127,20 +127,6 @@ export function isTransient(error: unknown): boolean {
   return error instanceof UnavailableError || error instanceof UnknownOutcomeError;
 }
 
-/** Returns whether the service lacks the route or the feature level for a request. */
-export function isUnsupported(error: unknown): error is HoldfastError {
-  const isUnknownRoute = error instanceof NotFoundError && error.field === "path";
-  return isUnknownRoute || error instanceof UnsupportedError;
-}
-
-/** Throws the error, and explains it if the service lacks a feature. */
-export function explainSupport(feature: string, error: unknown, level: 6 | 7 = 6): never {
-  if (!isUnsupported(error)) throw error;
-  const release = { 6: "0.2.0", 7: "0.3.0" }[level];
-  const needs = `needs feature level ${level}, and servers and agents newer than ${release}`;
-  throw new UnsupportedError(`${feature} ${needs}: ${error.message}`);
-}
-
 /** It is too late to start the job of `runOnce`. `cause` is the last outage, if there was one. */
 export class RunMissedError extends RefusedError {
   /** The key of the period, unless the service has never responded. */

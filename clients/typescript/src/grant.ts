@@ -1,7 +1,7 @@
 // The requests about one granted lock, and the lease that keeps it.
 import { Alarm } from "./alarm.js";
 import type { Renewal } from "./confirm.js";
-import { parseDuration, toName } from "./convert.js";
+import { parseDuration } from "./convert.js";
 import type { LeaseState } from "./lease-state.js";
 import { Lease } from "./lease.js";
 import type { Turn } from "./local-queue.js";
@@ -75,14 +75,12 @@ export class Grant {
     } = response.granted ?? {};
     this.origin = origin;
     this.kind = value === undefined ? "lock" : "leadership";
-    this.name = toName(response);
+    this.name = response.name ?? "";
     this.requestedName = name;
     this.owner = options.owner ?? origin.scope.rpc.config.owner;
     this.token = Number(fencing_token);
     this.shared = shared !== undefined;
-    // An old server sends no fence. A reader's own token would make guards reject the other readers.
-    const isFromOldServer = fence === "" && !this.shared;
-    this.fence = isFromOldServer ? `${fencing_token}@${response.resource ?? name}` : fence;
+    this.fence = fence;
     this.slot = slot;
     this.slotFence = slot_fence;
     this.#target = { namespace: origin.scope.rpc.config.namespace, resource: name, lease_id };

@@ -46,7 +46,6 @@ export abstract class Locker {
    *
    * @returns The result of `work`.
    * @throws RefusedError if the lock was not granted.
-   * @throws UnsupportedError for a shared lock, if the service is too old or below feature level 6.
    * @throws LostError if the lock was lost before `work` ended, whatever `work` returned or threw.
    */
   async withLock<Result>(
@@ -75,7 +74,6 @@ export abstract class Locker {
    *
    * @throws RunMissedError if it has become too late to start the job for that period.
    * @throws RunNotRecordedError if the job has returned, but may run again.
-   * @throws UnsupportedError if the service is too old, or below feature level 6 (7 with `per`).
    */
   runOnce<Result>(name: string, options: RunOnceOptions, job: Job<Result>): Promise<Run<Result>> {
     return runOnce(this.#origin, name, options, job);

@@ -140,7 +140,7 @@ export type LockItem = string | ({ name: string } & ShareOptions);
 
 /** Set either `per` and `timeZone`, or `perMs`, or `key` and `rememberMs`. */
 export interface RunOnceOptions extends ExclusiveLockOptions {
-  /** A period of the calendar, which needs feature level 7. A week begins on Monday. */
+  /** A period of the calendar. A week begins on Monday. */
   per?: "day" | "week" | "month" | undefined;
   /** The time zone of `per`, as an IANA name such as `Europe/London`. */
   timeZone?: string | undefined;

@@ -9,7 +9,6 @@ import {
   messageOf,
   UnauthenticatedError,
   UnavailableError,
-  UnsupportedError,
 } from "./errors.js";
 import type { AllowAllOptions, AllowOptions, Price } from "./options.js";
 import { OutageDetector } from "./outages.js";
@@ -45,13 +44,11 @@ export class Quota {
   readonly unchecked: UncheckedRequests;
   readonly #scope: Scope;
   readonly #outages: OutageDetector;
-  #sendsNamespace: boolean;
 
   constructor(scope: Scope) {
     this.#scope = scope;
     this.unchecked = new UncheckedRequests(scope.now);
     this.#outages = new OutageDetector(scope);
-    this.#sendsNamespace = scope.rpc.config.namespace !== "default";
   }
 
   async allow(pool: string, options: AllowOptions): Promise<Decision> {
@@ -177,7 +174,7 @@ export class Quota {
     round: Partial<Round> = {},
   ): Promise<Decision> {
     const { rpc } = this.#scope;
-    const namespace = this.#sendsNamespace ? rpc.config.namespace : undefined;
+    const namespace = rpc.config.namespace === "default" ? undefined : rpc.config.namespace;
     // The attempt with a new token may meet an outage, which must not admit a refused caller.
     let denial: HoldfastError | undefined;
     const onFailure = (error: HoldfastError, failure?: Failure) => {
@@ -196,16 +193,7 @@ export class Quota {
       if (denial !== undefined && reply.status === 503) throw denial;
       return toDecision(reply);
     } catch (error) {
-      if (denial !== undefined && isTransient(error)) throw denial;
-      // An earlier release rejects a field that it does not know, and spends nothing.
-      const rejected = error instanceof InvalidArgumentError && error.field === "body";
-      const unknown = rejected ? /unknown field: (\w+)/.exec(error.message)?.[1] : undefined;
-      if (unknown === undefined) throw error;
-      if (unknown !== "namespace" || namespace === undefined) {
-        throw new UnsupportedError(`${unknown} needs a server or agent newer than 0.2.0`);
-      }
-      this.#sendsNamespace = false;
-      return this.#send(request, options, round);
+      throw denial !== undefined && isTransient(error) ? denial : error;
     }
   }
 }
@@ -214,11 +202,10 @@ function formatPrice(pool: string, price: Omit<Price, "pool">): wire.AllowPrice 
   const { key, cost, action, window, hashKey = false } = price;
   checkType("pool", pool, "string");
   checkType("hashKey", hashKey, "boolean");
-  // An earlier release rejects `hash_key` even if it is false.
   return { pool, key, cost: roundCost(cost), action, window, hash_key: hashKey || undefined };
 }
 
-/** Rounds to thousandths, but never down to 0. An earlier release would reject 0.1 + 0.2. */
+/** Rounds to thousandths, but never down to 0. The in-memory service relies on this. */
 function roundCost(cost: number | undefined): number | undefined {
   if (cost === undefined) return undefined;
   if (!(Number.isFinite(cost) && cost >= 0)) {

@@ -5,10 +5,8 @@ import { acquire, checkLockOptions, EXCLUSIVE_OPTIONS } from "./acquire.js";
 import { checkOptionNames, checkType } from "./config.js";
 import { formatDuration, parseDuration, toRefusedError } from "./convert.js";
 import {
-  explainSupport,
   InvalidArgumentError,
   isTransient,
-  isUnsupported,
   RefusedError,
   RunMissedError,
   RunNotRecordedError,
@@ -72,32 +70,12 @@ class RunCall<Result> {
     return run;
   }
 
-  async #checkFirst({ request, lengthMs }: Schedule): Promise<Reply<wire.CheckRunResponse>> {
+  async #checkFirst({ request }: Schedule): Promise<Reply<wire.CheckRunResponse>> {
     const { signal } = this.#options;
-    if (!("key" in request)) {
-      try {
-        const reply = await this.#check("locks/check-period", request, signal);
-        const timeLeft = reply.body.due?.time_left;
-        if (timeLeft !== undefined) this.#wait.deadline = reply.sentAt + parseDuration(timeLeft);
-        return reply;
-      } catch (error) {
-        if ("calendar" in request) explainSupport("a calendar period", error, 7);
-        if (!isUnsupported(error)) throw error;
-      }
-    }
-    const reply = await this.#check("locks/check-run", request, signal).catch((error: unknown) =>
-      explainSupport("runOnce", error),
-    );
-    if ("period" in request && reply.body.refused === undefined) {
-      const elapsedMs = this.#origin.scope.now() - this.#wait.startedAt;
-      const leadMs = Math.min(30_000, lengthMs / 2);
-      if (elapsedMs >= 1000 && elapsedMs > (Date.now() + leadMs) % lengthMs) {
-        const problem =
-          "the service has responded only in the next period, and is too old to check an earlier one";
-        const cause = new Error(problem, { cause: this.#wait.outage });
-        throw new RunMissedError(this.#name, undefined, { cause });
-      }
-    }
+    if ("key" in request) return this.#check("locks/check-run", request, signal);
+    const reply = await this.#check("locks/check-period", request, signal);
+    const timeLeft = reply.body.due?.time_left;
+    if (timeLeft !== undefined) this.#wait.deadline = reply.sentAt + parseDuration(timeLeft);
     return reply;
   }
 

@@ -46,7 +46,7 @@ test("a surplus response that TLS has buffered does not answer the next request"
   const server = await MockServer.start(t, undefined, caFile);
   // The first response fills a TLS record exactly, so Node delivers the second one separately.
   const padding = "x".repeat((16 << 10) - response("x: \r\n").length);
-  const genuine = () => ({ resource: "a", queue_length: 0 });
+  const genuine = () => ({ resource: "a", name: "a", queue_length: 0 });
   server.on("locks/describe", raw(response(`x: ${padding}\r\n`) + response()), genuine);
   const client = server.client({ tls: { caFile } });
   await client.describe("a");
@@ -95,15 +95,15 @@ test("a stream that nobody reads holds back the server, and then loses nothing",
   const events = client.watch("");
   await events.next();
   const { response, socket } = await server.received("locks/watch");
-  const resource = "x".repeat(100_000);
+  const name = "x".repeat(100_000);
   for (let id = 2; id < 42; id++) {
-    response.write(`data: ${JSON.stringify({ event: { resource } })}\nid: ${id}\n\n`);
+    response.write(`data: ${JSON.stringify({ event: { name } })}\nid: ${id}\n\n`);
   }
   // Each of these lets the client read its sockets at least once.
   for (let turn = 0; turn < 50; turn++) await client.describe("a");
   assert.ok(socket.writableLength > 0);
   for (let id = 2; id < 42; id++) {
     const { value } = await events.next();
-    assert.ok(value?.type === "change" && value.name === resource);
+    assert.ok(value?.type === "change" && value.name === name);
   }
 });

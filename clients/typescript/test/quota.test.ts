@@ -1,5 +1,5 @@
-// The conformance suite covers whole decisions and turns. These tests cover the requests, earlier
-// releases, agents and probes.
+// The conformance suite covers whole decisions and turns. These tests cover the requests, agents
+// and probes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -63,26 +63,6 @@ test("the times of a refusal are exact", async (t) => {
   assert.deepEqual(await server.client().allow("api"), {
     ...{ allowed: false, counted: true, waitedMs: 0, results: [], headers: { "Retry-After": "1" } },
     ...{ ...same, retryAfterMs: 100, limit: 5, remaining: 0, resetAfterMs: 1250 },
-  });
-});
-
-test("an earlier release has its figures in headers, and rejects new options", async (t) => {
-  const server = await MockServer.start(t);
-  const client = server.client();
-  for (const [policy, expected] of [
-    ['"rate";q=10;w=60', [10, 4, 7000]],
-    ['"rate";q=2;w=1, "burst";q=9;w=5', [9, 4, 2500]],
-  ] as const) {
-    const headers = { ratelimit: '"rate";r=4;t=7', "ratelimit-policy": policy };
-    server.on("allow", ({ reply }) => reply({ allowed: true }, 200, headers));
-    const { limit, remaining, resetAfterMs } = await client.allow("api");
-    assert.deepEqual([limit, remaining, resetAfterMs], expected);
-  }
-  const detail = "the body has an unknown field: wait";
-  server.on("allow", problem(400, "INVALID_ARGUMENT", { field: "body", detail }));
-  await assert.rejects(client.allow("api", { waitMs: 1, onUnavailable: "allow" }), {
-    code: "UNSUPPORTED",
-    message: /wait needs a server or agent newer/,
   });
 });
 

@@ -157,8 +157,8 @@ test("a waiter leaves a frozen server long before its wait ends", async (t) => {
 
 test("a rate limit refusal is a result", async (t) => {
   const server = await MockServer.start(t);
-  const body = { ...PROBLEM, reason: "EMPTY", retry_after: "2.5s" };
-  server.on("allow", ({ reply }) => reply(body, 429, { ratelimit: '"rate";r=3;t=10' }));
+  const body = { ...PROBLEM, reason: "EMPTY", retry_after: "2.5s", remaining: 3 };
+  server.on("allow", ({ reply }) => reply(body, 429));
   const decision = await server.client().allow("api", { key: "ann", cost: 4 });
   const { allowed, reason, retryAfterMs, remaining } = decision;
   assert.deepEqual([allowed, reason, retryAfterMs, remaining], [false, "EMPTY", 2500, 3]);
@@ -195,17 +195,13 @@ test("a take does not go to a pooled connection that the server has closed", asy
   assert.equal(server.requests.length, 20);
 });
 
-test("the namespace is left out once an agent of an earlier release has rejected it", async (t) => {
+test("only a namespace other than the default is sent with a rate limit request", async (t) => {
   const server = await MockServer.start(t);
-  const detail = "the body has an unknown field: namespace";
-  server.on("allow", problem(400, "INVALID_ARGUMENT", { field: "body", detail }), () => ({
-    allowed: true,
-  }));
-  const client = server.client({ namespace: "jobs" });
-  await client.allow("api");
-  await client.allow("api");
+  server.on("allow", () => ({ allowed: true }));
+  await server.client({ namespace: "jobs" }).allow("api");
+  await server.client().allow("api");
   const sent = server.requests.map(({ body }) => body.namespace);
-  assert.deepEqual(sent, ["jobs", undefined, undefined]);
+  assert.deepEqual(sent, ["jobs", undefined]);
 });
 
 test("an agent's rejection of another namespace reaches the caller", async (t) => {

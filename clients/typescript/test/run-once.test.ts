@@ -15,7 +15,6 @@ import {
 
 const HOURLY = { perMs: 3_600_000 };
 const due = (key: string) => () => ({ due: { key, remember: "7200s", time_left: "5000s" } });
-const noRoute = problem(404, "NOT_FOUND", { field: "path" });
 const away = problem(503, "UNAVAILABLE");
 const mustNotRun = () => assert.fail("the job has run");
 
@@ -94,7 +93,7 @@ test("a success without a record is an error that has the result and the cause",
   }
 });
 
-test("an old service and invalid options fail before the job", async (t) => {
+test("invalid options and an error of the first check fail before the job", async (t) => {
   const { server, client } = await start(t);
   const run = (options: object = HOURLY) => client.runOnce("a", options, mustNotRun);
   const mixed = [{}, { key: "k" }, { ...HOURLY, key: "k" }, { ...HOURLY, rememberMs: 1000 }];
@@ -102,14 +101,14 @@ test("an old service and invalid options fail before the job", async (t) => {
     await assert.rejects(run(options), { code: "INVALID_ARGUMENT" });
   }
   assert.deepEqual(server.operations, []);
-  for (const old of [noRoute, problem(409, "FAILED_PRECONDITION")]) {
-    server.on("locks/check-period", old);
-    await assert.rejects(run({ per: "day", timeZone: "UTC" }), { message: /feature level 7/ });
-    server.on("locks/check-run", old);
-    await assert.rejects(run(), { code: "UNSUPPORTED", message: /feature level 6.*0\.2\.0/ });
-  }
-  server.on("locks/check-run", problem(404, "NOT_FOUND", { field: "namespace" }));
+  server.on(
+    "locks/check-period",
+    problem(409, "FAILED_PRECONDITION"),
+    problem(404, "NOT_FOUND", { field: "namespace" }),
+  );
+  await assert.rejects(run(), { code: "UNSUPPORTED" });
   await assert.rejects(run(), { code: "NOT_FOUND" });
+  assert.deepEqual(server.operations, ["locks/check-period", "locks/check-period"]);
 });
 
 test("a job that is lost, or has not run yet, is not recorded", async () => {
@@ -140,35 +139,6 @@ test("each attempt says how long ago the call began", async (t) => {
   const [early, late] = server.all("locks/check-period").map(({ body }) => body);
   assert.deepEqual([late?.calendar, late?.time_zone], ["WEEK", "Europe/London"]);
   assert.ok(parseFloat(String(early?.elapsed)) < 1000 && parseFloat(String(late?.elapsed)) >= 1000);
-});
-
-test("an older service gets the period only in the first check", async (t) => {
-  const { server, client } = await start(t);
-  server.on("locks/check-period", noRoute);
-  await client.runOnce("a", HOURLY, () => undefined);
-  const target = { namespace: "default", resource: "a" };
-  assert.deepEqual(
-    server.all("locks/check-run").map(({ body }) => body),
-    [
-      { ...target, period: "3600.000s" },
-      { ...target, key: "first", remember: "7200s" },
-    ],
-  );
-});
-
-test("a late response of an older service counts only within the period", async (t) => {
-  const { server, client } = await start(t);
-  let intoPeriod = 599;
-  t.mock.method(Date, "now", () => (3600 * 500_000 - 30 + intoPeriod) * 1000);
-  const run = () => client.runOnce("a", HOURLY, mustNotRun);
-  const done = () => ({ done: { key: "k" } });
-  server.on("locks/check-period", noRoute);
-  for (const response of [due("next"), done]) {
-    server.on("locks/check-run", after(600, response));
-    await assert.rejects(run(), { code: "RUN_MISSED", key: undefined, message: /too old/ });
-  }
-  intoPeriod = 900;
-  assert.equal((await run()).ran, false);
 });
 
 test("a run is missed after its deadline, unless it is done", async (t) => {

@@ -60,20 +60,17 @@ test("a shared request keeps its route through retries and its withdrawal", asyn
   assert.deepEqual(server.all("locks/acquire"), []);
 });
 
-test("a service without shared locks is explained, and not asked again", async (t) => {
+test("a permanent error ends even an endless wait", async (t) => {
   const server = await MockServer.start(t);
   server.on(
     "locks/acquire-shared",
-    problem(404, "NOT_FOUND", { field: "path" }),
-    problem(409, "FAILED_PRECONDITION", { field: "level" }),
+    problem(409, "FAILED_PRECONDITION"),
     problem(404, "NOT_FOUND", { field: "namespace" }),
   );
   const acquire = () => server.client().acquire("a", { limit: 2, waitMs: Infinity });
-  const unsupported = { code: "UNSUPPORTED", message: /shared lock needs feature level 6/ };
-  await assert.rejects(acquire(), unsupported);
-  await assert.rejects(acquire(), unsupported);
+  await assert.rejects(acquire(), { code: "UNSUPPORTED" });
   await assert.rejects(acquire(), { code: "NOT_FOUND" });
-  assert.equal(server.requests.length, 3);
+  assert.equal(server.requests.length, 2);
 });
 
 test("only a shared request with a wait overtakes a session's release of a shared lock", async (t) => {

@@ -14,7 +14,7 @@ function event(type: string, data: object, id?: number): string {
 
 const started = (index: number) => event("started", { started_at: String(index) }, index);
 
-const change = (resource: string, id?: number) => event("change", { event: { resource } }, id);
+const change = (name: string, id?: number) => event("change", { event: { name } }, id);
 
 function sends(...events: string[]): Handler {
   return ({ response }) => void response.write(events.join(""));

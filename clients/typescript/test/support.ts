@@ -44,10 +44,11 @@ export function problem(status: number, reason: string, members: object = {}): H
 }
 
 export function grant(fields: object = {}): Handler {
-  return ({ body }) => ({
-    resource: ((body.acquire ?? body) as { resource: string }).resource,
-    granted: { lease_id: "secret", fencing_token: "7", ttl: "600s", remaining: "600s", ...fields },
-  });
+  return ({ body }) => {
+    const { resource } = (body.acquire ?? body) as { resource: string };
+    const lease = { lease_id: "secret", fencing_token: "7", ttl: "600s", remaining: "600s" };
+    return { resource, name: resource, granted: { ...lease, fence: `7@${resource}`, ...fields } };
+  };
 }
 
 const DEFAULT_HANDLERS: Record<string, Handler> = {
@@ -55,7 +56,7 @@ const DEFAULT_HANDLERS: Record<string, Handler> = {
   "locks/renew": () => ({ renewed: { ttl: "600s", remaining: "600s" } }),
   "locks/release": () => ({ released: true }),
   "locks/cancel": () => ({ outcome: "WAITER_REMOVED" }),
-  "locks/describe": ({ body }) => ({ ...DESCRIBED, resource: body.resource }),
+  "locks/describe": ({ body }) => ({ ...DESCRIBED, resource: body.resource, name: body.resource }),
   "elections/campaign": grant(),
   "elections/resign": () => ({ released: true }),
   "sessions/open": () => ({ opened: { session_id: "secret", ttl: "600s", remaining: "600s" } }),

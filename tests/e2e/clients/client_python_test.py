@@ -501,7 +501,6 @@ class PostgreSql(Case):
     def test_each_driver_applies_the_fence(self):
         name = "Stock:" + "在庫" * 100  # The fence of such a long name has a shortened form.
         self.query(f"CREATE TABLE stock AS SELECT 0 AS value; SELECT holdfast.guard('stock', '{name}')")
-        self.service.json("feature-level", "5")
         self.service.json("namespace", "create", "other")
         self.assertEqual(self.run_program(self.DRIVERS, self.database.url, name).splitlines(),
                          ["OK OK STALE STALE INVALID_ARGUMENT LOST"] * 6)

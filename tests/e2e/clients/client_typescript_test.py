@@ -279,7 +279,6 @@ class Package(TestCase):
         harness.wait_until(is_stopped, "the end of the forgotten server")
 
     def test_the_in_memory_service_refuses_what_the_server_refuses(self):
-        self.service.json("feature-level", "7")
         self.service.json("quota", "create", "api", "--mode", "central", "--per-key", "--rate", "1000/s",
                           "--burst", "1000")
         self.assertEqual(self.script(BORDERLINE_CALLS), "")
@@ -307,7 +306,6 @@ class Package(TestCase):
             assert.equal((await client.leader("e")).value, "second");""", HOLDFAST_NAMESPACE="brief")
 
     def test_rate_limits_work_in_a_namespace_at_a_server_and_an_agent(self):
-        self.service.json("feature-level", "5")
         self.service.json("namespace", "create", "jobs")
         self.service.json("quota", "create", "api", "--namespace", "jobs", "--mode", "central", "--per-key",
                           "--rate", "1/h", "--burst", "3", "--decision-timeout", "5s")
@@ -345,7 +343,6 @@ class Package(TestCase):
 
 class Examples(TestCase):
     def test_the_cron_job_completes_once_although_two_holders_die(self):
-        self.service.json("feature-level", "7")
         lock, job = "jobs/daily-report", ("cron.mjs",)
         for number, code in (signal.SIGINT, 1), (signal.SIGKILL, -signal.SIGKILL):
             holder = self.start(*job)
@@ -477,7 +474,6 @@ class Fencing(TestCase):
             await pool.end();""", DATABASE_URL=self.database.url)
 
     def test_the_http_guard_rejects_an_old_holder(self):
-        self.service.json("feature-level", "5")  # The longest of the names needs it.
         upstream, address = harness.free_port(), f"127.0.0.1:{harness.free_port()}"
         guard = harness.Daemon(self.path("guard.log"))
         guard.launch([harness.BINARY, "guard", "--listen", address, "--upstream", f"http://127.0.0.1:{upstream}",

@@ -4,7 +4,6 @@ can name. The suite itself reaches the service directly, and never through the f
 import contextlib
 import datetime
 import http.client
-import itertools
 import json
 import os
 import pathlib
@@ -16,7 +15,6 @@ import struct
 import subprocess
 import threading
 import time
-import types
 
 from clients import rivals
 from lib import agents
@@ -114,12 +112,10 @@ class Deployment:
 class OneServer(Deployment):
     """One server, which the client reaches through the fault proxy."""
 
-    links_class = Links
-
     def __init__(self, case, *words, env=None):
         super().__init__(case)
         self.address = self.start_service(*words, env=env)
-        self.links = self.links_class()
+        self.links = Links()
         case.addCleanup(self.links.close)
         self.listener = self.links.add(self.address)
         self.link = self.listener.links[None]
@@ -262,40 +258,6 @@ class ErrorPages(OneServer):
         self.send_to(self.server_target)
 
 
-class MisspellingLinks(Links):
-    """Changes the name of the method in each shared acquire and each check of a period, over HTTP and gRPC, and counts
-    those requests."""
-
-    count = 0
-
-    async def _pass(self, link, direction, reader, writer, pair):
-        async def read(size):
-            data, count = re.subn(rb"(acquire-share|AcquireShare|check-perio|CheckPerio)d", rb"\1z",
-                                  await reader.read(size))
-            self.count += count
-            return data
-        await super()._pass(link, direction, types.SimpleNamespace(read=read) if direction == "out" else reader,
-                            writer, pair)
-
-
-class OlderServer(OneServer):
-    """The server does not know the newer methods, and responds to them as an earlier release does."""
-
-    links_class = MisspellingLinks
-
-    def count(self, verb):
-        return self.links.count if verb == "unknown" else super().count(verb)
-
-    def fault_choose_period(self, ends_in: int) -> None:
-        """Finds a period that ends soon, for steps with `per = "chosen"`, since Go's wall clock cannot be shifted.
-        The period is so long that no call reaches its start deadline, and it begins 30 s early."""
-        self.period, self.period_end = next((period, end) for end in itertools.count(int(time.time()) + 1 + ends_in)
-                                            for period in range(600, 86400) if (end + 30) % period == 0)
-
-    def fault_await_next_period(self) -> None:
-        self.advance(self.period_end + 0.1 - time.time())
-
-
 class FewDescriptors(OneServer):
     """The driver can have only 64 open files, and cannot raise that limit."""
 
@@ -431,11 +393,9 @@ class BehindAgent(OneServer):
 class OverEtcd(Deployment):
     """Three nodes over etcd. The leader is the client's first endpoint."""
 
-    feature_level = "latest"
-
     def __init__(self, case):
         super().__init__(case)
-        self.cluster = Cluster("--set", f"initial_feature_level={self.feature_level}")
+        self.cluster = Cluster()
         case.addCleanup(self.cluster.close)
         leader = self.cluster.nodes[self.cluster.wait_leader()]
         nodes = sorted(self.cluster.nodes, key=lambda node: node is not leader)
@@ -473,16 +433,6 @@ class AtAStandby(OverEtcd):
         return self.links.count if verb == "connection" else super().count(verb)
 
 
-class AtFeatureLevel5(OverEtcd):
-    """Unlike a single server, a cluster does not raise its level when a request needs that."""
-
-    feature_level = 5
-
-
-class AtFeatureLevel6(OverEtcd):
-    feature_level = 6
-
-
 class TwoRegions(Deployment):
     """Region a serves the namespace `eu.jobs`, and the client knows only the endpoints of region b."""
 
@@ -505,5 +455,4 @@ class TwoRegions(Deployment):
 BY_NAME = {"server": OneServer, "dead-endpoints": DeadEndpoints, "shifted-wall-clock": ShiftedWallClock,
            "after-suspend": AfterSuspend, "secured": Secured, "agent": BehindAgent, "cluster": OverEtcd,
            "regions": TwoRegions, "foreign-responses": ForeignResponses, "few-descriptors": FewDescriptors,
-           "feature-level-5": AtFeatureLevel5, "feature-level-6": AtFeatureLevel6, "older-server": OlderServer,
            "profile": FromProfile, "standby": AtAStandby, "dated": Dated, "error-pages": ErrorPages}

@@ -49,8 +49,6 @@ class Steps:
 
     def run(self, step):
         step = expand(step)
-        if step.get("per") == "chosen":
-            step["per"] = self.deployment.period
         (kind, value), *others = step.items()
         items = step.get("names", [step] if "name" in step else [])
         self.names.update(item if isinstance(item, str) else item["name"] for item in items)

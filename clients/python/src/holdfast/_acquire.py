@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import math
 import os
 import re
@@ -18,7 +17,7 @@ from ._hold import LockHold, Renewal, SessionHold, read_keepalive, read_renewal,
 from ._hooks import logger
 from ._lease import Lease, Promise, check_stop_time, local_deadline, renewal_timeout
 from ._names import escape_name
-from ._responses import needing_level, read_refusal
+from ._responses import read_refusal
 from ._results import Share
 from ._sharing import LockRequest, check_combined, read_share_options, strongest
 from ._steps import sleep
@@ -330,8 +329,7 @@ class _Acquire:
     async def run(self, caller: object, wait: Wait, cancel: Cancellation) -> LockHold:
         context = self._fields["client"] = self._core.watermark.begin()
         try:
-            with needing_level(6, "a shared lock") if self._options.share else contextlib.nullcontext():
-                response = await (self._send_waiting(wait, cancel) if self._request.wait else self._send(cancel))
+            response = await (self._send_waiting(wait, cancel) if self._request.wait else self._send(cancel))
             self._hold = await self._make_hold(response, cancel)
             self._hold.assign_to(caller)
             cancel._check()
@@ -346,7 +344,7 @@ class _Acquire:
         """Returns whether `run` has failed only because the client was out of touch with the service."""
         if not isinstance(error, Refused):
             return self._grant is not None  # The grant could not be confirmed.
-        # Below feature level 6, a dropped waiter gets no cause. A session that it never named is that of an agent.
+        # A session that the request did not name is that of an agent.
         return error.cause not in _DELIBERATE_CAUSES and (
             error.code in ("CANCELLED", "ENDED") or (error.code == "SESSION_ENDED" and not self._session))
 
@@ -386,17 +384,13 @@ class _Acquire:
             self._revocations = session.lease.revocations if session else 0
             renewal = await _confirm(self._core, Request("locks/renew", identity), read_renewal, ttl, stop_time, cancel)
             promise = renewal.promise
-        token = int(grant["fencing_token"])
-        # Older servers send no fence, but they grant only exclusive locks, whose fence has the holder's own token.
-        fence = grant["fence"] if self._options.share else grant.get("fence") or f"{token}@{body['resource']}"
         with self._core.mutex:
             lease = Lease(promise, ttl, stop_time, self._core.jitter(), session.lease if session else None,
                           self._revocations)
         lease.hold_until = now() + self._options.max_hold
-        return LockHold(self._core, "lock" if self._options.value is None else "leadership",
-                        body.get("name") or body.get("resource") or self._name, lease, identity, token=token,
-                        fence=fence, shared="shared" in grant, slot=grant.get("slot"),
-                        slot_fence=grant.get("slot_fence"), session=session, turn=self._turn)
+        return LockHold(self._core, "lock" if self._options.value is None else "leadership", body["name"], lease,
+                        identity, token=int(grant["fencing_token"]), fence=grant["fence"], shared="shared" in grant,
+                        slot=grant.get("slot"), slot_fence=grant.get("slot_fence"), session=session, turn=self._turn)
 
     def _identify(self, grant: _wire.Grant) -> dict[str, Any]:
         return {"namespace": self._core.config.namespace, "resource": self._name, "lease_id": grant["lease_id"]}

@@ -19,7 +19,6 @@ from typing import Any, Callable, Protocol
 from . import _wire
 from ._cancellation import Cancellation
 from ._config import Config
-from ._endpoints import Endpoint
 from ._errors import ClientClosed, InvalidArgument
 from ._gevent import Job, native_thread, shared_mutex
 from ._lease import Lease
@@ -125,8 +124,6 @@ class Core:
         self.holds: weakref.WeakSet[Held] = weakref.WeakSet()
         #: The leases of each lock, by its escaped name, until they are lost or released.
         self.locks: dict[bytes, set[Held]] = {}
-        #: The endpoints that have turned out to be agents of earlier releases, which accept no namespace in `allow`.
-        self.old_agents: set[Endpoint] = set()
         self.outages = OutageDetector(len(config.endpoints))
         self.unchecked = UncheckedRequests()
         #: This is cancelled when the client is closed.

@@ -112,7 +112,7 @@ class NotFound(HoldfastError):
 
 
 class Unsupported(HoldfastError):
-    """The endpoint does not offer the request, for example because its feature level is too low."""
+    """The endpoint does not offer the request."""
 
     code = "UNSUPPORTED"
 

@@ -5,14 +5,13 @@ from __future__ import annotations
 import dataclasses
 import functools
 import math
-import re
 from collections.abc import Iterable
 
 from . import _wire
 from ._cancellation import Cancellation
 from ._core import Core, Operation
 from ._decisions import OnUnavailable, decide_without_service, read_decision
-from ._errors import InvalidArgument, Unavailable, Unsupported
+from ._errors import InvalidArgument, Unavailable
 from ._results import Decision
 from ._steps import run_blocking, sleep
 from ._time import Seconds, backoff, format_duration, now, to_seconds
@@ -39,7 +38,7 @@ class Price:
 
 
 def round_cost(cost: float) -> float:
-    """Rounds to thousandths, but never down to 0. An earlier release would reject a cost such as 0.1 + 0.2."""
+    """Rounds to thousandths, but never down to 0. The in-memory service relies on this."""
     if not isinstance(cost, float) or not 0 < cost < 1e12:
         return cost
     return max(math.floor(cost * 1000 + 0.5), 1) / 1000
@@ -51,7 +50,6 @@ def format_price(price: Price) -> _wire.AllowPrice:
     fields: _wire.AllowPrice = {"pool": price.pool, "cost": round_cost(price.cost), "action": price.action}
     if price.key is not None:
         fields["key"] = str(price.key)
-    # An earlier release rejects these fields even if they have their defaults.
     if price.window is not None:
         fields["window"] = price.window
     if price.hash_key:
@@ -180,6 +178,8 @@ async def _send(core: Core, fields: dict[str, object], cancel: Cancellation, dea
                 attempts: int) -> Decision:
     """Tries one endpoint after another without a pause, until the request has been written."""
     transport, namespace = core.transport, core.config.namespace
+    if namespace != "default":
+        fields = {**fields, "namespace": namespace}
     shortages = 0
     responded = False
 
@@ -189,20 +189,10 @@ async def _send(core: Core, fields: dict[str, object], cancel: Cancellation, dea
         return read_decision(response)
 
     while (left := deadline - now()) > 0:
-        endpoint = transport.failover.current
-        with_namespace = namespace != "default" and endpoint not in core.old_agents
         responded = False
         try:
-            request = Request("allow", {**fields, "namespace": namespace} if with_namespace else fields, left)
-            return await transport.send(request, endpoint, read, cancel, deadline)
-        except InvalidArgument as error:
-            # An earlier release rejects a field that it does not know before it takes anything.
-            unknown = re.search(r"unknown field: (\w+)", str(error)) if error.field == "body" else None
-            if unknown is None:
-                raise
-            if unknown[1] != "namespace" or not with_namespace:
-                raise Unsupported(f"{unknown[1]} needs a server or agent newer than 0.2.0", field=unknown[1]) from error
-            core.old_agents.add(endpoint)
+            request = Request("allow", fields, left)
+            return await transport.send(request, transport.failover.current, read, cancel, deadline)
         except OutOfDescriptors:
             shortages += 1
             pause = transport.pause_after(shortages)

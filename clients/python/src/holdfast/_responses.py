@@ -2,32 +2,16 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterator
 from typing import Any
 
 from . import _wire
-from ._errors import NotFound, Refused, Unsupported
+from ._errors import Refused
 from ._results import Change, Description, Holder, Leader, Run, Share, Sharing, Waiter
 from ._time import parse_duration, parse_timestamp
-
-_LAST_RELEASE_BELOW = {6: "0.2.0", 7: "0.3.0"}
 
 
 def read_cause(cause: str | None) -> str:
     return "" if cause in (None, "CAUSE_UNSPECIFIED") else str(cause)
-
-
-@contextlib.contextmanager
-def needing_level(level: int, feature: str) -> Iterator[None]:
-    """Explains the errors of an older server or agent, and of a cluster at a lower feature level."""
-    try:
-        yield
-    except (NotFound, Unsupported) as error:
-        if isinstance(error, NotFound) and error.field != "path":
-            raise
-        raise Unsupported(f"{feature} needs feature level {level}, and servers and agents newer than "
-                          f"{_LAST_RELEASE_BELOW[level]}: {error}", field=error.field, limit=error.limit) from error
 
 
 def read_share(share: _wire.Share | None) -> Share | None:
@@ -55,9 +39,9 @@ def read_description(body: _wire.DescribeResponse) -> Description:
                          parse_duration(waiter.get("waiting_for")), parse_duration(waiter.get("wait_left")),
                          read_share(waiter.get("shared")), waiter.get("blocks_queue", False))
                   for waiter in body.get("queue", []))
-    return Description(body.get("name") or body.get("resource", ""), body.get("state", ""),
-                       read_holder(body.get("holder")), queue, body.get("queue_length", 0), int(body.get("index", 0)),
-                       body.get("value", ""), read_sharing(body.get("sharing")),
+    return Description(body.get("name", ""), body.get("state", ""), read_holder(body.get("holder")), queue,
+                       body.get("queue_length", 0), int(body.get("index", 0)), body.get("value", ""),
+                       read_sharing(body.get("sharing")),
                        tuple(filter(None, map(read_holder, body.get("holders", [])))))
 
 
@@ -68,10 +52,10 @@ def read_leader(body: _wire.LeaderResponse) -> Leader | None:
 
 
 def read_change(event: _wire.WatchEvent) -> Change:
-    return Change(event.get("kind", ""), event.get("name") or event.get("resource", ""),
-                  int(event.get("fencing_token", 0)), event.get("owner", ""), read_cause(event.get("cause")),
-                  event.get("value", ""), int(event.get("index", 0)), read_share(event.get("shared")),
-                  event.get("slot"), event.get("holders", 0))
+    return Change(event.get("kind", ""), event.get("name", ""), int(event.get("fencing_token", 0)),
+                  event.get("owner", ""), read_cause(event.get("cause")), event.get("value", ""),
+                  int(event.get("index", 0)), read_share(event.get("shared")), event.get("slot"),
+                  event.get("holders", 0))
 
 
 def read_refusal(name: str, refusal: _wire.Refusal) -> Refused:

@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import math
-import time
 from typing import Any, Literal
 
 from . import _wire
 from ._acquire import SHORTEST_WAIT, LockOptions, acquire, check_name
 from ._cancellation import Cancellation
 from ._core import Core, Operation
-from ._errors import (Cancelled, HoldfastError, InvalidArgument, Refused, RunMissed, RunNotRecorded, UnknownOutcome,
-                      Unsupported)
+from ._errors import Cancelled, HoldfastError, InvalidArgument, Refused, RunMissed, RunNotRecorded, UnknownOutcome
 from ._handles import BaseLock
 from ._hold import LockHold
-from ._responses import needing_level, read_cause, read_refusal, read_run
+from ._responses import read_cause, read_refusal, read_run
 from ._results import Run
 from ._time import Seconds, format_duration, now, parse_duration, to_seconds
 from ._transport import RETRYABLE, Request
@@ -148,29 +146,16 @@ class RunOnce:
 
     async def _check_first(self, cancel: Cancellation) -> _wire.CheckRunResponse:
         fields = {**self._lock_fields, **self._selection}
-        if "key" not in fields:
-            try:
-                with needing_level(7, "a calendar period"):
-                    return await self._call(Request("locks/check-period", fields, stamp=self._stamp), cancel)
-            except Unsupported:
-                if "calendar" in fields:
-                    raise
-        with needing_level(6, "run_once"):
-            body = await self._call(Request("locks/check-run", fields), cancel)
-        if "period" in fields and "refused" not in body:
-            elapsed, lead = self._core.wait_clock() - self._wait.started, min(30, self._period / 2)
-            if elapsed >= 1 and elapsed > (time.time() + lead) % self._period:
-                raise self._missed("", "the service has responded only in the next period, and is too old to check an "
-                                   "earlier one") from self._wait.outage
-        return body
+        if "key" in fields:
+            return await self._call(Request("locks/check-run", fields), cancel)
+        return await self._call(Request("locks/check-period", fields, stamp=self._stamp), cancel)
 
     def _stamp(self) -> dict[str, str]:
         self._sent = self._core.wait_clock()
         return {"elapsed": format_duration(self._sent - self._wait.started)}
 
     async def _check_again(self, cancel: Cancellation) -> Run[Any] | None:
-        with needing_level(6, "run_once"):
-            return self._read_check(await self._call(self._later_check(), cancel))
+        return self._read_check(await self._call(self._later_check(), cancel))
 
     async def _check_last(self, cancel: Cancellation | None) -> Run[Any] | None:
         """Makes one attempt after the deadline. If the service is there, the call also leaves the queue."""
@@ -213,9 +198,10 @@ class RunOnce:
                 self._deadline = self._sent + time_left
         return None
 
-    def _missed(self, key: str, reason: str = "it could not start in time") -> RunMissed:
+    def _missed(self, key: str) -> RunMissed:
         outage = f"; last error: {self._wait.outage}" if self._wait.outage else ""
-        error = RunMissed(f"the run of {self._name!r}{key and f' for {key!r}'} was missed, because {reason}{outage}")
+        error = RunMissed(f"the run of {self._name!r}{key and f' for {key!r}'} was missed, because it could not "
+                          f"start in time{outage}")
         error.key = key
         return error
 

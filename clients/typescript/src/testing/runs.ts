@@ -19,7 +19,7 @@ export class Runs {
     this.#locks = locks;
   }
 
-  /** Clients of this service never fall back to a check with a period. */
+  /** Takes only a key, because the client sends a period only to `checkPeriod`. */
   check(request: wire.CheckRunRequest): wire.CheckRunResponse {
     const { id } = this.#locks.find(request);
     const { key = "", remember } = request;
