@@ -5,22 +5,15 @@ import { Text } from "../components/text";
 import { formatRate, plural } from "../logic/format";
 import * as quota from "../logic/quota";
 import { ActionDialog, type Attempt, refusal } from "./dialog";
-import {
-  AmountField,
-  type Level,
-  levelOf,
-  LevelRises,
-  LevelTooLow,
-  requireAccepted,
-} from "./limit_parts";
+import { AmountField, requireAccepted } from "./limit_parts";
 import { usePreview } from "./preview";
 
 /** A pool of either mode, as far as a change of its limit needs it. */
 interface Editable {
   limit: quota.Limit;
   effects: string[];
-  /** What a limit of 0 meets. A leased pool cannot have one. */
-  levelForZero?: Level;
+  /** A leased pool cannot have a limit of 0. */
+  allowsZero: boolean;
   path: "/v1/quota/set" | "/v1/quota/central/set";
   /** Returns the pool's whole spec with another limit. */
   specWith: (limit: quota.Limit) => object;
@@ -37,15 +30,13 @@ async function loadEditable(api: Api, { namespace, pool, mode }: PoolName): Prom
           `Resizes ${plural(found.leases.length, "lease")}. The demand is ${formatRate(demand)}.`,
           "A lower limit is in force once every agent has confirmed it, or has lost its lease.",
         ],
+        allowsZero: false,
         path: "/v1/quota/set",
         specWith: ({ tokens, burst }) => ({ ...found.spec, limit: { rate: tokens, burst } }),
       };
     }
   } else {
-    const [{ spec, keys, plans = "0" }, status] = await Promise.all([
-      api.get("/v1/quota/central/describe", { namespace, pool }),
-      api.get("/v1/status"),
-    ]);
+    const { spec, keys, plans } = await api.get("/v1/quota/central/describe", { namespace, pool });
     if (spec) {
       const scope = spec.per_key ? ` to each key, including ${plural(keys, "active key")}` : "";
       const exception = `Leaves ${plural(plans, "plan")} unchanged. A plan's own limit takes precedence.`;
@@ -55,7 +46,7 @@ async function loadEditable(api: Api, { namespace, pool, mode }: PoolName): Prom
           `Applies at once${scope}. Tokens that are spent stay spent.`,
           ...(plans === "0" ? [] : [exception]),
         ],
-        levelForZero: levelOf(status),
+        allowsZero: true,
         path: "/v1/quota/central/set",
         specWith: ({ tokens, burst = spec.burst }) => ({ ...spec, tokens, burst }),
       };
@@ -64,18 +55,10 @@ async function loadEditable(api: Api, { namespace, pool, mode }: PoolName): Prom
   throw refusal("The pool no longer exists.");
 }
 
-function levelFor(pool: Editable, wanted: quota.Limit): Level | undefined {
-  return wanted.tokens === "0" ? pool.levelForZero : "sufficient";
-}
-
 function Effects({ pool, wanted }: { pool: Editable; wanted: quota.Limit | null }) {
   if (wanted === null) {
-    const zero = pool.levelForZero && " The limit may also be 0.";
+    const zero = pool.allowsZero && " The limit may also be 0.";
     return <p>Enter positive numbers with at most three decimal places.{zero}</p>;
-  }
-  const level = levelFor(pool, wanted);
-  if (level === "too low") {
-    return <LevelTooLow feature="a limit of 0" />;
   }
   const [from, to] = [quota.describeLimit(pool.limit), quota.describeLimit(wanted)];
   if (from === to) {
@@ -89,7 +72,6 @@ function Effects({ pool, wanted }: { pool: Editable; wanted: quota.Limit | null 
       {pool.effects.map((effect) => (
         <li key={effect}>{effect}</li>
       ))}
-      {level === "rises" && <LevelRises />}
     </ul>
   );
 }
@@ -123,11 +105,7 @@ export function LimitDialog({ name, limit }: { name: PoolName; limit: quota.Limi
       confirmLabel="Change limit"
       preview={preview}
       describe={(pool) => <Effects pool={pool} wanted={wanted} />}
-      possible={(pool) =>
-        wanted?.period === pool.limit.period &&
-        differs(wanted, pool.limit) &&
-        levelFor(pool, wanted) !== "too low"
-      }
+      possible={(pool) => wanted?.period === pool.limit.period && differs(wanted, pool.limit)}
       run={run}
     >
       <div class="filters">

@@ -6,14 +6,7 @@ import { Text } from "../components/text";
 import * as plans from "../logic/plans";
 import * as quota from "../logic/quota";
 import { ActionDialog, type Attempt, refusal } from "./dialog";
-import {
-  AmountField,
-  type Level,
-  levelOf,
-  LevelRises,
-  LevelTooLow,
-  requireAccepted,
-} from "./limit_parts";
+import { AmountField, requireAccepted } from "./limit_parts";
 import { usePreview } from "./preview";
 
 interface Target {
@@ -26,7 +19,6 @@ interface KeyState {
   usage: KeyUsage;
   /** Whether the current period would keep its dates under another first day. */
   keepsDates: boolean;
-  level: Level;
 }
 
 /** The new plan. It is undefined for a removal, and null while the form is not valid. */
@@ -34,22 +26,16 @@ type Wanted = KeyPlan | undefined | null;
 
 async function loadKey(api: Api, { name, keyText }: Target): Promise<KeyState> {
   const request = { namespace: name.namespace, pool: name.pool, key: keyText };
-  const [{ spec, usage, has_closed_periods }, status] = await Promise.all([
-    api.read("/v1/quota/central/describe", request),
-    api.get("/v1/status"),
-  ]);
-  if (spec === undefined) {
+  const { spec, usage, has_closed_periods } = await api.read("/v1/quota/central/describe", request);
+  if (spec === undefined || usage === undefined) {
     throw refusal("The pool no longer exists.");
   }
-  if (usage === undefined) {
-    throw refusal("The node that has responded runs a release without plans.");
-  }
-  const keepsDates = has_closed_periods === true && usage.current.used !== "0";
-  return { spec, usage, keepsDates, level: levelOf(status) };
+  const keepsDates = has_closed_periods && usage.current.used !== "0";
+  return { spec, usage, keepsDates };
 }
 
 function Change({ state, plan }: { state: KeyState; plan?: KeyPlan }) {
-  const { spec, usage, keepsDates, level } = state;
+  const { spec, usage, keepsDates } = state;
   const describe = (each: KeyPlan | undefined) =>
     each
       ? plans.describePlan(spec, each)
@@ -73,15 +59,11 @@ function Change({ state, plan }: { state: KeyState; plan?: KeyPlan }) {
           {keepsDates && " The current period keeps its dates, and the next is prorated."}
         </li>
       )}
-      {level === "rises" && <LevelRises />}
     </ul>
   );
 }
 
 function Effects({ state, wanted, ...target }: Target & { state: KeyState; wanted: Wanted }) {
-  if (state.level === "too low") {
-    return <LevelTooLow feature="a plan" />;
-  }
   if (wanted === null) {
     const rule = {
       TOKEN_BUCKET: " The burst must be above 0, unless the rate is 0.",
@@ -139,9 +121,7 @@ function PlanAction(
       danger={wanted === undefined}
       preview={preview}
       describe={(state) => <Effects name={name} keyText={keyText} state={state} wanted={wanted} />}
-      possible={({ level, usage }) =>
-        level !== "too low" && wanted !== null && !plans.isSamePlan(wanted, usage.plan)
-      }
+      possible={({ usage }) => wanted !== null && !plans.isSamePlan(wanted, usage.plan)}
       run={run}
     >
       {props.children}

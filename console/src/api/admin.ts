@@ -7,7 +7,7 @@ export interface Identity {
   role: "READER" | "USER" | "ADMIN";
   namespaces: string[];
   allow: { prefix: string; may_lock: boolean }[];
-  audit_log?: boolean;
+  audit_log: boolean;
 }
 
 export interface Alarm {
@@ -120,8 +120,7 @@ export interface Policy {
   redis_ttl_max: Duration;
   redis_endless_locks: boolean;
   runs_per_tenant: number;
-  /** A node of an older release omits it. */
-  holders_per_resource?: number;
+  holders_per_resource: number;
   /** It is absent if the namespace may use all of the service's pools, keys and plans. */
   quota_share_percent?: number;
 }

@@ -2,7 +2,6 @@
 import { type ListedIdentity, toIdentityPage } from "../logic/identities";
 import { chain, type Source } from "../logic/paging";
 import type { Api } from "./client";
-import { toApiError } from "./error";
 import type { Holder, Lock, LockName, Run, Session, Wait } from "./locks";
 import type { Query } from "./query";
 import type { CentralPool, KeyUsage, LeasedPool } from "./quota";
@@ -78,17 +77,9 @@ function poolsOfMode(
 ): Source<ListedPool> {
   const path = mode === "leased" ? "/v1/quota/list" : "/v1/quota/central/list";
   return async (page_token, page_size) => {
-    try {
-      const page = await api.get(path, { namespace, prefix, page_token, page_size });
-      const rows = page.pools.map((pool) => ({ ...pool, namespace, mode }) as ListedPool);
-      return { rows, next: page.next_page_token };
-    } catch (error) {
-      // A service whose feature level is too low for this mode has no such pools.
-      if (toApiError(error).reason === "FAILED_PRECONDITION") {
-        return { rows: [], next: "" };
-      }
-      throw error;
-    }
+    const page = await api.get(path, { namespace, prefix, page_token, page_size });
+    const rows = page.pools.map((pool) => ({ ...pool, namespace, mode }) as ListedPool);
+    return { rows, next: page.next_page_token };
   };
 }
 

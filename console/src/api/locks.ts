@@ -1,5 +1,4 @@
 // The fields that the console uses of locks.proto, types.proto and inspection.proto.
-// A node of an older release omits all fields about shared locks, so they are optional.
 import type { Duration, Int64, Timestamp } from "./scalars";
 
 export type Guarantee = "ADVISORY" | "FENCED";
@@ -56,7 +55,7 @@ export interface Waiter {
   detached: boolean;
   process?: Process;
   shared?: Share;
-  blocks_queue?: boolean;
+  blocks_queue: boolean;
 }
 
 export interface Transition {

@@ -87,10 +87,10 @@ export interface CentralPool {
   on_demand: boolean;
   keys: Int64;
   bucket?: { remaining: Millitokens };
-  /** A node of an older release omits these two. */
+  /** A pool with keys has it only if the request names one. */
   usage?: KeyUsage;
-  plans?: Int64;
-  has_closed_periods?: boolean;
+  plans: Int64;
+  has_closed_periods: boolean;
   rates?: RequestRates;
   busiest_keys: { key: string; rates?: RequestRates }[];
   decisions?: { paid: Int64; empty: Int64; key_limit: Int64; invalid: Int64 };

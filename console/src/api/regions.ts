@@ -37,18 +37,9 @@ export interface Regions {
   regions: Region[];
   domains: Domain[];
   aliases: Record<string, string>;
-  alarms: string[];
   alarm_details: Alarm[];
   moves: DomainMove[];
   voters: EtcdMember[];
-}
-
-/** A leader of an older release reports only the messages of its alarms. */
-export function alarmsOf({ alarms, alarm_details }: Regions): Alarm[] {
-  const next_step = "look the message up in the manual's page on regions";
-  return alarm_details.length > 0
-    ? alarm_details
-    : alarms.map((message) => ({ code: "REGION_ALARM", subject: message, message, next_step }));
 }
 
 export interface MovePlan {

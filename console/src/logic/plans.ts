@@ -4,9 +4,6 @@ import type { Int64 } from "../api/scalars";
 import * as quota from "./quota";
 import { quoteForShell } from "./text";
 
-/** The feature level of plans, of limits of 0, and of usage beyond the current window's limit. */
-export const PLANS_LEVEL = 6;
-
 /** Returns the limit of a key that has this plan, or none. */
 export function limitOfKey(spec: CentralSpec, plan: KeyPlan | undefined): quota.Limit {
   if (plan?.tokens === undefined) {

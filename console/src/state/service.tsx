@@ -2,7 +2,7 @@
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Activity, Identity, Status } from "../api/admin";
-import { alarmsOf, type Regions } from "../api/regions";
+import type { Regions } from "../api/regions";
 import { mergeAlarms, type ReportedAlarm } from "../logic/health";
 import { appendSample, type Sample } from "../logic/history";
 import { RecentByNode } from "../logic/nodes";
@@ -79,7 +79,7 @@ export function ServiceProvider(props: { identity: Identity; children: Component
   const rates = useRates(activity.data);
   const statuses = useStatusByNode(status);
   const balanced = statuses.length > 1;
-  const alarms = [...mergeAlarms(statuses), ...(regions.data ? alarmsOf(regions.data) : [])];
+  const alarms = [...mergeAlarms(statuses), ...(regions.data?.alarm_details ?? [])];
   const service = {
     identity: props.identity,
     status,

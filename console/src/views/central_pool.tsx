@@ -87,7 +87,7 @@ function Details({ name, pool, spec }: { name: PoolName; pool: CentralPool; spec
         )}
         {Number(pool.plans) > 0 && (
           <Tile label="Plans" hint="Not among the active keys">
-            {formatCount(pool.plans ?? 0)}
+            {formatCount(pool.plans)}
           </Tile>
         )}
         <Tile label="Demand" hint="Recent requests">

@@ -1,4 +1,3 @@
-import type { ApiError } from "../api/error";
 import type { StoredIdentity, Token } from "../api/identities";
 import * as lists from "../api/lists";
 import { ChoiceFilter, Filters, TextFilter } from "../components/filters";
@@ -8,7 +7,7 @@ import { Loaded } from "../components/loaded";
 import { type Column, Paged, Table } from "../components/table";
 import { Text } from "../components/text";
 import { TimeAgo } from "../components/time";
-import { NONE, toSentence } from "../logic/format";
+import { NONE } from "../logic/format";
 import type { ListedIdentity } from "../logic/identities";
 import type { Page } from "../logic/paging";
 import { mayAdministerService } from "../logic/rights";
@@ -109,22 +108,9 @@ function IdentityTable({ page }: { page: Page<ListedIdentity> }) {
   );
 }
 
-function Unsupported({ error }: { error: ApiError }) {
-  return (
-    <Empty icon="info" title="This service cannot list identities yet">
-      The leader or the node that responds may run an older release. Finish the upgrade.
-      <Detail>
-        <Text value={toSentence(error.message)} />
-      </Detail>
-    </Empty>
-  );
-}
-
 function IdentityList() {
   const { prefix, removed } = useRoute().params;
   const list = useList(lists.identities, { prefix, removed: removed === "true" });
-  // An older leader cannot decode the request, and an older node lacks the route.
-  const unsupported = ["FAILED_PRECONDITION", "NOT_FOUND"].includes(list.error?.reason ?? "");
   return (
     <>
       <Filters>
@@ -139,11 +125,7 @@ function IdentityList() {
         />
       </Filters>
       <div class="card">
-        {list.error && unsupported ? (
-          <Unsupported error={list.error} />
-        ) : (
-          <Loaded from={list}>{(page) => <IdentityTable page={page} />}</Loaded>
-        )}
+        <Loaded from={list}>{(page) => <IdentityTable page={page} />}</Loaded>
       </div>
     </>
   );

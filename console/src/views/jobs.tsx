@@ -7,7 +7,7 @@ import { lockKey } from "../components/lock_tables";
 import { type Column, Table } from "../components/table";
 import { Owner, Text } from "../components/text";
 import { Time, TimeAgo } from "../components/time";
-import { firstNamespace, isListUnsupported } from "../logic/jobs";
+import { firstNamespace } from "../logic/jobs";
 import { fillPage } from "../logic/paging";
 import { readablePrefixes } from "../logic/rights";
 import { toPlainText } from "../logic/text";
@@ -40,16 +40,6 @@ function NoJobs() {
   );
 }
 
-function Unsupported() {
-  return (
-    <div class="card">
-      <Empty icon="job" title="This server is too old to list jobs">
-        The list appears when all nodes have been upgraded.
-      </Empty>
-    </div>
-  );
-}
-
 export function Jobs() {
   const { namespace: chosen, prefix = "", page } = useRoute().params;
   const prefixes = readablePrefixes(useService().identity, prefix);
@@ -74,15 +64,11 @@ export function Jobs() {
           options={options.map((name) => [name, toPlainText(name)])}
         />
       </Filters>
-      {isListUnsupported(jobs.error) ? (
-        <Unsupported />
-      ) : (
-        <ListCard from={namespace === undefined ? { ...jobs, error: all.error } : jobs} noun="job">
-          {(rows) => (
-            <Table label="Jobs" columns={columns} rows={rows} keyOf={lockKey} empty={empty} />
-          )}
-        </ListCard>
-      )}
+      <ListCard from={namespace === undefined ? { ...jobs, error: all.error } : jobs} noun="job">
+        {(rows) => (
+          <Table label="Jobs" columns={columns} rows={rows} keyOf={lockKey} empty={empty} />
+        )}
+      </ListCard>
     </>
   );
 }

@@ -9,12 +9,11 @@ import { type Column, Pager, Table } from "../components/table";
 import { Text } from "../components/text";
 import { NONE } from "../logic/format";
 import { fillPage } from "../logic/paging";
-import { describePlan, PLANS_LEVEL } from "../logic/plans";
+import { describePlan } from "../logic/plans";
 import { formatTokens } from "../logic/quota";
 import { usePoll } from "../state/polling";
 import { useRoute } from "../state/router";
-import { useService } from "../state/service";
-import { type KeyChoice, Used, useLevelBelowPlans } from "./key_usage";
+import { type KeyChoice, Used } from "./key_usage";
 
 interface ListProps {
   name: PoolName;
@@ -98,30 +97,19 @@ function KeyPages(props: ListProps & { onlyPlans: boolean }) {
 
 export function KeyListCard(props: ListProps) {
   const onlyPlans = useRoute().params.keys === "plans";
-  const hasStatus = useService().status.data !== undefined;
-  const lowLevel = useLevelBelowPlans();
   return (
     <Card title="Keys" hint="In no particular order">
-      {lowLevel !== undefined && (
-        <Empty icon="quota" title={`Listing keys needs feature level ${PLANS_LEVEL}`}>
-          The service is at level {lowLevel}. You can still find each key above.
-        </Empty>
-      )}
-      {hasStatus && lowLevel === undefined && (
-        <>
-          <div class="filters card-body">
-            <ChoiceFilter
-              parameter="keys"
-              label="Show"
-              options={[
-                ["", "All keys"],
-                ["plans", "Keys with a plan"],
-              ]}
-            />
-          </div>
-          <KeyPages key={onlyPlans} {...props} onlyPlans={onlyPlans} />
-        </>
-      )}
+      <div class="filters card-body">
+        <ChoiceFilter
+          parameter="keys"
+          label="Show"
+          options={[
+            ["", "All keys"],
+            ["plans", "Keys with a plan"],
+          ]}
+        />
+      </div>
+      <KeyPages key={onlyPlans} {...props} onlyPlans={onlyPlans} />
     </Card>
   );
 }

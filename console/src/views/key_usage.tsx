@@ -4,13 +4,13 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { PlanDialog, RemovePlanDialog } from "../actions/change_plan";
 import { ActionButton } from "../actions/host";
 import type { CentralPool, CentralSpec, KeyUsage, PoolName, WindowUsage } from "../api/quota";
-import { Bar, Card, Detail, Empty, Note } from "../components/layout";
+import { Bar, Card, Detail } from "../components/layout";
 import { Loaded } from "../components/loaded";
 import { type Column, Table } from "../components/table";
 import { Text } from "../components/text";
 import { Remaining } from "../components/time";
 import { formatUtc, NONE } from "../logic/format";
-import { describePlan, PLANS_LEVEL } from "../logic/plans";
+import { describePlan } from "../logic/plans";
 import { formatTokens } from "../logic/quota";
 import { mayAdminister } from "../logic/rights";
 import { hashedKey } from "../logic/secret_key";
@@ -77,17 +77,7 @@ function UsageTable({ spec, usage }: { spec: CentralSpec; usage: KeyUsage }) {
   );
 }
 
-/** Returns the service's feature level if that is too low for plans. */
-export function useLevelBelowPlans(): number | undefined {
-  const level = useService().status.data?.feature_level;
-  return level !== undefined && level < PLANS_LEVEL ? level : undefined;
-}
-
-function Usage({ spec, usage }: { spec: CentralSpec; usage: KeyUsage | undefined }) {
-  const lowLevel = useLevelBelowPlans();
-  if (usage === undefined) {
-    return <Empty icon="alert" title="This node's release does not report usage" />;
-  }
+function Usage({ spec, usage }: { spec: CentralSpec; usage: KeyUsage }) {
   const isBucket = spec.window === "TOKEN_BUCKET";
   return (
     <>
@@ -97,15 +87,7 @@ function Usage({ spec, usage }: { spec: CentralSpec; usage: KeyUsage | undefined
           A token bucket has no windows. Its usage is what has not been refilled yet.
         </p>
       )}
-      {!isBucket && lowLevel !== undefined && (
-        <div class="card-body">
-          <Note tone="info">
-            Usage above the limit and the previous window are not counted below feature level{" "}
-            {PLANS_LEVEL}, and the service is at level {lowLevel}.
-          </Note>
-        </div>
-      )}
-      {!isBucket && lowLevel === undefined && usage.previous === undefined && (
+      {!isBucket && usage.previous === undefined && (
         <p class="card-body hint">The pool has no counts of the previous window.</p>
       )}
     </>
@@ -114,11 +96,7 @@ function Usage({ spec, usage }: { spec: CentralSpec; usage: KeyUsage | undefined
 
 /** The usage of a pool that has one bucket. */
 export function PoolUsageCard({ pool, spec }: { pool: CentralPool; spec: CentralSpec }) {
-  return (
-    <Card title="Usage">
-      <Usage spec={spec} usage={pool.usage} />
-    </Card>
-  );
+  return <Card title="Usage">{pool.usage && <Usage spec={spec} usage={pool.usage} />}</Card>;
 }
 
 function summaryOf(spec: CentralSpec, usage: KeyUsage, onDemand: boolean): string {
@@ -137,10 +115,10 @@ function FoundKey({ name, keyText }: { name: PoolName; keyText: string }) {
   const polled = usePoll(request, (api) => api.read("/v1/quota/central/describe", request));
   const mayChange = mayAdminister(useService().identity, name.pool);
   const show = ({ spec, usage, on_demand }: CentralPool) => {
-    if (spec === undefined) {
+    if (spec === undefined || usage === undefined) {
       return <NoSuchPool />;
     }
-    const plan = usage?.plan;
+    const { plan } = usage;
     return (
       <>
         <div class="key-header">
@@ -148,9 +126,9 @@ function FoundKey({ name, keyText }: { name: PoolName; keyText: string }) {
             <h3>
               <Text value={keyText} />
             </h3>
-            <Detail>{usage && summaryOf(spec, usage, on_demand)}</Detail>
+            <Detail>{summaryOf(spec, usage, on_demand)}</Detail>
           </div>
-          {mayChange && usage && !on_demand && (
+          {mayChange && !on_demand && (
             <span class="buttons">
               <ActionButton
                 dialog={<PlanDialog name={name} keyText={keyText} spec={spec} plan={plan} />}

@@ -36,9 +36,7 @@ function PolicyCard({ namespace: { name, policy } }: { namespace: Namespace }) {
     "Redis locks without an expiry": policy.redis_endless_locks
       ? "Never end"
       : "End after 24 hours",
-    ...(policy.holders_per_resource !== undefined && {
-      "Shared holders of each lock": formatCount(policy.holders_per_resource),
-    }),
+    "Shared holders of each lock": formatCount(policy.holders_per_resource),
     "Waiters for each lock": formatCount(policy.waiters_per_resource),
     "Waiters of each tenant": formatCount(policy.waiters_per_tenant),
     "Locks of each tenant": formatCount(policy.holds_per_tenant),

@@ -1,6 +1,6 @@
 import { ActionButton } from "../actions/host";
 import { FreezeDialog, MoveDialog } from "../actions/steer_domain";
-import { alarmsOf, type Domain, type DomainMove, type Region, type Regions } from "../api/regions";
+import type { Domain, DomainMove, Region, Regions } from "../api/regions";
 import { Alarms } from "../components/alarms";
 import { EtcdTable } from "../components/etcd_table";
 import { Badge, Card, Detail, Empty, PageHeader, Tile, WordBadge } from "../components/layout";
@@ -182,7 +182,7 @@ function Details({ world }: { world: Regions }) {
   const actions = mayAdministerService(useService().identity) ? [actionColumn(world.regions)] : [];
   return (
     <div class="stack">
-      <Alarms alarms={alarmsOf(world)} />
+      <Alarms alarms={world.alarm_details} />
       <Tiles world={world} />
       <Card title="Domains">
         <Table

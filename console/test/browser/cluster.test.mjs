@@ -5,7 +5,6 @@ import {
   card,
   checkLook,
   confirm,
-  findKey,
   main,
   rows,
   shows,
@@ -20,24 +19,6 @@ async function findNodes() {
 }
 
 const newestChange = (page) => card(page, "Leader changes").getByRole("listitem").first();
-
-browserTest(
-  "a cluster below level 6 explains why it takes no plan and no limit of 0",
-  async (page) => {
-    const { standby } = await findNodes();
-    await new Service(standby).createCentralPool("logins", 5);
-    await page.goto(`${standby}/ui/central-pool?name=logins`);
-    await findKey(page, "acme");
-    const dialog = page.getByRole("dialog");
-    for (const label of ["Set plan", "Change limit"]) {
-      await button(page, `${label}…`).click();
-      await dialog.getByLabel("Tokens").fill("0");
-      await shows(dialog, "needs feature level 6", "holdfast feature-level 6");
-      assert.ok(await button(dialog, label).isDisabled());
-      await button(dialog, "Cancel").click();
-    }
-  },
-);
 
 browserTest("a standby's console makes the leader step down, and shows why", async (page) => {
   const { leader, standby } = await findNodes();

@@ -102,20 +102,6 @@ for (const name of ["viewer", "billing", "payments-admin"]) {
   });
 }
 
-browserTest("an older leader or node is explained", async (page) => {
-  await logIn(page, "root");
-  for (const [status, reason] of [
-    [409, "FAILED_PRECONDITION"],
-    [404, "NOT_FOUND"],
-  ]) {
-    const recover = await failRequests(page, /\/v1\/identities/, status, reason, "the cause");
-    await page.goto(VIEW);
-    await shows(main(page), "older release", "The cause.");
-    await recover();
-  }
-  await rowOf(page, "root").waitFor();
-});
-
 browserTest(
   "a node that cannot check a token neither rejects it nor ends a login",
   async (page) => {

@@ -55,12 +55,3 @@ browserTest("the list has pages, and filters that are part of its address", asyn
   await page.goto("/ui/jobs?namespace=missing");
   await shows(main(page), "Not found");
 });
-
-browserTest("the list explains that an older server lacks it", async (page) => {
-  // The server responds to an unknown path as an older release does to this one.
-  await page.route("**/v1/locks/runs?*", (route) =>
-    route.continue({ url: route.request().url().replace("/runs", "/unknown") }),
-  );
-  await page.goto("/ui/jobs");
-  await shows(main(page), "This server is too old to list jobs");
-});

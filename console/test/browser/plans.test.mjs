@@ -1,4 +1,4 @@
-// The usage and the plans of keys. The server starts below the feature level of plans.
+// The usage and the plans of keys.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import {
@@ -9,7 +9,6 @@ import {
   confirm,
   findKey,
   logIn,
-  main,
   rows,
   shows,
   tile,
@@ -46,25 +45,6 @@ function showsAmounts(page, position, ...amounts) {
     async () => `${await cells.allTextContents()}` === `${amounts}`,
   );
 }
-
-browserTest(
-  "below level 6, the page says what is missing, and a plan raises the level",
-  async (page) => {
-    await createMonthlyPool("first");
-    await charge("first", "acme", 4);
-    await open(page, "root", "first", "acme");
-    await showsAmounts(page, 0, 4, 10, 6);
-    await shows(usage(page), "above the limit and the previous window are not counted");
-    await shows(card(page, "Keys"), "Listing keys needs feature level 6");
-    await checkLook(page, "keys-at-level-5");
-    await button(page, "Set plan…").click();
-    await shows(dialog(page), "Raises the feature level to 6");
-    assert.equal((await service.call("status")).feature_level, 5);
-    await confirm(page, "Set plan", "The first plan");
-    await shows(rows(card(page, "Keys")), "acme", "10 per month");
-    assert.doesNotMatch(await main(page).innerText(), /feature level/);
-  },
-);
 
 browserTest("a plan is set, changed and removed, and the key keeps its usage", async (page) => {
   await createMonthlyPool("api");

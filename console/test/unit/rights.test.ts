@@ -3,7 +3,13 @@ import { test } from "node:test";
 import type { Identity } from "../../src/api/admin";
 import { mayAdminister, mayAdministerService, readablePrefixes } from "../../src/logic/rights";
 
-const admin: Identity = { principal: "root", role: "ADMIN", namespaces: [], allow: [] };
+const admin: Identity = {
+  principal: "root",
+  role: "ADMIN",
+  namespaces: [],
+  allow: [],
+  audit_log: false,
+};
 const limited: Identity = {
   ...admin,
   allow: [

@@ -95,7 +95,7 @@ test("the history counts the holders only for a shared hold", () => {
 test("the next page of holders begins after the last token of a description", () => {
   assert.equal(firstHolders(sharedBy([7, 9])).next, "");
   assert.equal(firstHolders(sharedBy([7, 9], 3)).next, "9");
-  // An older node sends nothing but the holder.
+  // An exclusive lock has no list of holders.
   assert.deepEqual(firstHolders({ holder: holderOf(7) }), { rows: [holderOf(7)], next: "" });
   assert.deepEqual(firstHolders({}), { rows: [], next: "" });
 });

@@ -25,7 +25,7 @@ struct BaseUrl {
 
 BaseUrl ReadBaseUrl(const http::HttpRequest& request) {
   std::string_view url = request.Field("holdfast-console-base");
-  if (url.empty()) {  // The page is from an older release.
+  if (url.empty()) {  // The header is optional for callers other than the page.
     return {request.Field("origin").starts_with("https://"), request.Field("host"), "/"};
   }
   const bool is_https = url.starts_with("https://");

@@ -3,8 +3,6 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 
-const POOLS_FEATURE_LEVEL = 5;
-
 export const DEADLINE_MS = 30_000;
 export const settings = JSON.parse(process.env.CONSOLE_SETTINGS);
 
@@ -123,21 +121,16 @@ export class Service {
     return (await this.call("sessions/open", { owner, ttl })).opened;
   }
 
-  async setPool(path, request) {
-    await this.call("feature-level/set", { level: POOLS_FEATURE_LEVEL });
-    return this.call(path, request);
-  }
-
   createLeasedPool(pool, rate, regions = ["eu", "us"]) {
     const limit = { rate: rate * 1000, burst: rate * 1000 };
     const spec = { limit, lease: "2s", regions: regions.map((name) => ({ name, weight: 2 })) };
-    return this.setPool("quota/set", { pool, spec });
+    return this.call("quota/set", { pool, spec });
   }
 
   createCentralPool(pool, tokensPerHour) {
     const tokens = tokensPerHour * 1000;
     const spec = { tokens, burst: tokens, period_seconds: 3600, per_key: true, allow_refund: true };
-    return this.setPool("quota/central/set", { pool, spec });
+    return this.call("quota/central/set", { pool, spec });
   }
 
   take(pool, key) {
