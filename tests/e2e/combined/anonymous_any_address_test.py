@@ -12,7 +12,6 @@ class Releases(agents.TestCase):
         """Returns clients of one server. The server sees a different address for each of them."""
         address = f"127.0.0.1:{harness.free_port()}"
         self.service = self.server("--resp", address, *words)
-        self.service.json("feature-level", "3")
         clients = {source: Resp(address, source=source) for source in ("127.0.0.2", "127.0.0.3")}
         for client in clients.values():
             self.addCleanup(client.close)

@@ -124,7 +124,7 @@ class Paths(Case):
 
     def test_the_socket_of_an_agent_and_the_report_of_a_bench(self) -> None:
         holdfast = self.server()
-        agent = agents.Agent(self.path(LATIN_1 + ".sock"), holdfast.address, "--state-dir", self.path(LATIN_1))
+        agent = agents.Agent(self.path(LATIN_1 + ".sock"), holdfast.address, "--data-dir", self.path(LATIN_1))
         self.addCleanup(agent.kill)
         self.assertEqual("GRANTED", agent.json("acquire", "a")["outcome"])
         holdfast.load("--json", self.path(LATIN_1 + ".json"), duration="100ms")

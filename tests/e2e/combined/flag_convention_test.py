@@ -1,4 +1,4 @@
-"""Every program that serves takes the same flags for the same things, and the released spellings still work."""
+"""Every program that serves takes the same flags for the same things."""
 
 import os
 import socket
@@ -46,15 +46,6 @@ class FlagConvention(harness.TestCase):
                 daemon = self.start(name, "--data-dir", self.path(name), "--log-level", "loud")
                 self.assertEqual(daemon.process.wait(harness.DEADLINE), 64)
                 self.assertIn("loud", daemon.logged())
-
-    def test_released_spellings(self):
-        for name, flags in {"agent": ["--state-dir"],
-                            "orders": ["--patience", "1s", "--look-every", "2s", "--data-dir"],
-                            "dynamodb": ["--allow-anyone", "--log", "requests", "--data-dir"]}.items():
-            with self.subTest(name):
-                daemon = self.start(name, *flags, self.path(name))
-                self.assertIsNone(daemon.process.poll(), daemon.logged())
-                harness.wait_until(lambda: os.listdir(self.path(name)), "files in the data directory")
 
 
 if __name__ == "__main__":

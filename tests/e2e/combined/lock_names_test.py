@@ -1,5 +1,5 @@
-"""Tests lock names in any script and of up to 1,024 bytes: through every front, an agent and a region, below feature
-level 5, and over restarts, a restore and a failover."""
+"""Tests lock names in any script and of up to 1,024 bytes: through every front, an agent and a region, and over
+restarts, a restore and a failover."""
 
 import hashlib
 import http.client
@@ -74,9 +74,6 @@ class Case(agents.TestCase):
         frame = message("OperationFrame", operations=[message("Operation", tag=1, **operation)])
         return list(call(iter([frame.SerializeToString()]), timeout=harness.DEADLINE))[0].results[0]
 
-    def level(self):
-        return self.service.json("status")["feature_level"]
-
 
 class Fronts(Case):
     def assert_held_everywhere(self, key, readable, name, token):
@@ -99,7 +96,7 @@ class Fronts(Case):
         self.assertEqual(redis.call("GET", key + "#"), token)
         self.assertIn(f" {readable}\n", self.service.run("describe", name).out)
 
-    def test_short_names_are_the_same_lock_on_every_front_at_level_1(self):
+    def test_short_names_are_the_same_lock_on_every_front(self):
         self.serve()
         for key, readable, name in SHORT_NAMES:
             with self.subTest(name=name):
@@ -110,7 +107,6 @@ class Fronts(Case):
                 _, renewed = self.http("POST", "/v1/locks/renew", resource=readable, lease_id=grant["lease_id"])
                 self.assertEqual((renewed["resource"], "renewed" in renewed), (name, True))
                 self.assertTrue(self.unary("Release", resource=readable, lease_id=grant["lease_id"]).released)
-        self.assertEqual(self.level(), 1)
 
     def test_names_are_case_sensitive(self):
         self.serve()
@@ -125,7 +121,6 @@ class Fronts(Case):
             token = redis.call("EVAL", "return redis.call('get', KEYS[1] .. '#' .. ARGV[1])", 1, key, "v" * 2048)
             self.assert_held_everywhere(key, key, escaped(key), token)
             self.assertEqual(redis.call("DEL", key), 1)
-        self.assertEqual(self.level(), 5)
 
     def test_1025_bytes_are_refused_at_once(self):
         self.serve()
@@ -139,23 +134,9 @@ class Fronts(Case):
             self.assertEqual(self.stream(acquire=message("AcquireRequest", resource=name)).problem.field, "resource")
             self.assertRegex(str(redis.call("HOLDFAST.ACQUIRE", name)), "^INVALIDARG .*too long")
         self.assertRegex(str(redis.call("SET", CYRILLIC + "a", "v", "NX")), "^ERR .*1024 bytes")
-        self.assertEqual(self.level(), 1)
-
-    def test_the_cli_reports_that_a_long_name_has_raised_the_level(self):
-        for number, words in enumerate((("acquire", MEDIUM), ("lock", MEDIUM, "--", "true"),
-                                        ("elect", MEDIUM, "--value", "v", "--", "true"))):
-            with self.subTest(command=words[0]):
-                self.service = self.server(name=f"data{number}")
-                self.service.json("acquire", "A" * 85)
-                self.assertEqual((self.service.json("describe", MEDIUM)["state"], self.level()), ("FREE", 1))
-                answer = self.service.run(*words)
-                self.assertEqual((answer.code, self.level()), (0, 5), answer)
-                self.assertIn("the feature level was raised to 5", answer.err)
-                self.assertNotIn("feature level", self.service.run("acquire", "A" * 86).err)
 
     def test_a_fence_has_at_most_255_bytes_after_the_token(self):
         self.serve()
-        self.service.json("feature-level", "5")
         for name, resource, fence in (("Jobs", "%4aobs", "%4aobs"), (MEDIUM, escaped(MEDIUM), MEDIUM),
                                       (CJK, escaped(CJK), digest(CJK))):
             answer = self.service.run("lock", name, "--", "printenv", "HOLDFAST_FENCING_TOKEN", "HOLDFAST_FENCE",
@@ -271,16 +252,13 @@ class Durability(Case):
         granted = connection.post("/v1/locks/acquire", {"resource": CJK, "wait": "10s"})
         self.assertEqual((granted["name"], granted["granted"]["fence"].split("@")[1]), (CJK, digest(CJK)))
 
-    def test_a_cluster_needs_level_5_and_keeps_a_long_name_over_a_failover(self):
+    def test_a_cluster_keeps_a_long_name_over_a_failover(self):
         cluster = Cluster()
         self.addCleanup(cluster.close)
         leader = cluster.wait_leader()
         standby = cluster.nodes[(leader + 1) % 3]
         standby.json("acquire", "User:alice@example.com")
-        self.assertIn("run `holdfast feature-level 5", standby.run("acquire", CYRILLIC).err)
         redis = self.redis(standby.resp)
-        self.assertRegex(str(redis.call("SET", CJK, "v", "NX")), "^ERR .*holdfast feature-level 5")
-        cluster.json("feature-level", "5")
         grant = standby.json("acquire", CYRILLIC, "--ttl", "10m")
         self.assertEqual(redis.call("SET", CJK, "v", "NX"), "OK")
         cluster.nodes[leader].kill()
@@ -299,8 +277,6 @@ class Durability(Case):
         in_domain = ("--namespace", "eu.shop")
         harness.wait_until(lambda: home.run("namespace", "create", "eu.shop").code == 0, "the namespace")
         harness.wait_until(lambda: other.run("acquire", "Orders", *in_domain).code == 0, "the route to the owner")
-        self.assertIn("needs feature level 5", other.run("acquire", CYRILLIC, *in_domain).err)
-        home.json("feature-level", "5")
         grant = other.json("acquire", CYRILLIC, *in_domain)
         self.assert_holder(home, escaped(CYRILLIC), grant, *in_domain)
         self.assertEqual([item["name"] for item in other.json("list", "я", *in_domain)["resources"]], [CYRILLIC])

@@ -1,5 +1,5 @@
 """Tests Redis lock libraries together with the other features: a cluster and its failover, an agent, regions, limited
-identities, a restore, and feature levels below 5."""
+identities, and a restore."""
 
 import re
 
@@ -37,22 +37,16 @@ def served(client, *words):
 
 
 class Replicated(Case, agents.TestCase):
-    def test_below_level_5_and_through_a_failover(self):
+    def test_through_a_failover(self):
         cluster = Cluster()
         self.addCleanup(cluster.close)
-        cluster.json("feature-level", "3")
         leader = cluster.wait_leader()
         first, second = cluster.nodes[leader - 1], cluster.nodes[leader - 2]
         urls, client = [f"redis://{node.resp}" for node in (first, second)], self.connect(first.resp)
 
         self.assertEqual(self.symfony(urls[0], "invoice", "a", "acquire"), [True])
         self.assertEqual(served(client, "KEYS *"), [b"invoice"])
-        for command in ("INCR c", "PUBLISH c m", "FLUSHDB", f"SET long v NX PX {DAY + 1}"):
-            self.refused(served(client, command), "^ERR .*holdfast feature-level 5")
-        self.assertIn("holdfast feature-level 5", self.mutex(urls[0], "early").first_line())
-        self.assertIn("reason=feature_level", first.logged())
 
-        cluster.json("feature-level", "5")
         resp = address()
         self.agent(cluster.endpoints, "--resp", resp)
         token = self.hand_over("job", f"redis://{cluster.nodes[leader].resp}", *urls, f"redis://{resp}", urls[0])
@@ -78,7 +72,6 @@ class Identities(Case, agents.TestCase):
             for name, rights in IDENTITIES.items()))
         self.resp, self.through_agent, self.audit = address(), address(), self.path("audit")
         self.holdfast = self.server("--config", config, "--resp", self.resp, "--audit-log", self.audit)
-        self.admin("feature-level", "5")
         self.proxy = self.agent(self.holdfast.address, "--resp", self.through_agent)
         self.paths = (self.resp, self.through_agent)
 
@@ -194,11 +187,10 @@ class Regions(Case):
         a, b = (self.start_region(etcd.clients[0], name) for name in "ab")
         for node in (a, b):
             self.wait(node, "region", "status", until=lambda status: status["renewed"] and len(status["regions"]) == 2)
-        a.json("feature-level", "5")
         create = ("namespace", "create", "eu.locks", "--redis-endless-locks", "true")
         self.assertIn("advisory", a.run(*create).err)
         self.wait(a, *create, "--protection", "fenced")
-        for node in (a, b):  # Region b is still at level 4.
+        for node in (a, b):
             self.wait(node, "namespace", "alias", "redis-1", "eu.locks")
 
         remote = self.connect(b.resp)
@@ -213,7 +205,6 @@ class Regions(Case):
 
         subscriber = self.connect(b.resp)
         self.assertEqual(subscriber.pipeline("SELECT 1", "SUBSCRIBE c")[1], [b"subscribe", b"c", 1])
-        b.json("feature-level", "5")
         self.wait(a, "region", "move", "eu", "--to", "b", "--reason", "maintenance")
         harness.wait_until(lambda: remote("SETNX moved v") == 1, "a lock in region b")
         self.assertEqual(remote("TTL moved"), -1)

@@ -156,7 +156,6 @@ class Deployment:
             for path in ("direct", "region"):
                 self.wait(path, ("namespace", "alias", f"redis-{database}", f"eu.{name}"))
         for path in ("direct", "region"):
-            self.wait(path, ("feature-level", "7"))
             for name in ("team-admin", "user", "looker", "host"):  # The others stay in the file.
                 self.wait(path, ("identity", "import", name))
         # While this lock is held, DeleteNamespace leaves the namespace alone.

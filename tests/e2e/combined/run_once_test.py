@@ -63,7 +63,7 @@ class OneServer(Case):
     def test_a_run_counts_only_when_it_has_succeeded(self):
         server = self.server("--audit-log", self.path("audit"))
         failed = self.job(server, script="exit 3")
-        self.assertEqual((failed.code, json.loads(failed.err)), (3, {"feature_level_raised_to": 6}))
+        self.assertEqual((failed.code, failed.err), (3, ""))
         self.assert_runs(server, *ONCE, "--owner", "ann")
         server.restart()
         report = self.assert_done(server)
@@ -134,7 +134,6 @@ class OneServer(Case):
             self.assertEqual((answer.code, answer.out, json.loads(answer.err)["outcome"]), (75, "", "RUN_MISSED"))
         self.assertEqual(server.json("describe", "job")["queue_length"], 0)
         self.assertEqual(json.loads(self.job(server, *PER_YEAR, "--wait", "100ms").err)["outcome"], "WAIT_TIMEOUT")
-        self.assertEqual(server.json("status")["feature_level"], 6)
 
     def test_the_default_wait_lasts_through_an_outage_until_the_run_is_missed(self):
         server = self.server()
@@ -153,7 +152,7 @@ class OneServer(Case):
         self.assert_runs(server)
         self.assertIn("no record", server.run("runs", "forget", "job", "v2").err)
         first = self.job(server, *MONTHLY, "--owner", "ann")
-        self.assertEqual((first.out, json.loads(first.err)), ("ran\n", {"feature_level_raised_to": 7}))
+        self.assertEqual((first.out, first.err), ("ran\n", ""))
         key = self.assert_done(server, *MONTHLY)["key"]
         last = server.json("describe", "job")["last_success"]
         self.assertEqual((last["key"], last["owner"]), (key, "ann"))
@@ -185,12 +184,11 @@ class OneServer(Case):
 
     def test_a_maximum_hold_stops_the_job_and_frees_the_lock(self):
         server = self.server()
-        server.json("feature-level", "6")
         answer = self.job(server, *ONCE, "--max-hold", "500ms", script="trap 'exit 0' TERM; sleep 60 & wait")
         self.assertEqual((answer.code, json.loads(answer.err)["cause"]), (76, "HOLD_LIMIT"))
         self.assert_runs(server, *ONCE, "--wait", "0s")
 
-    def test_mistakes_are_refused_without_the_job_and_without_a_rise_of_the_level(self):
+    def test_mistakes_are_refused_without_the_job(self):
         server = self.server()
         for options, field in ((("--once", "v1"), "remember"), (("--remember", "1d"), "remember"),
                                (("--once-per", "1h", *ONCE), "once"), (("--once-per", "0s"), "period"),
@@ -203,7 +201,6 @@ class OneServer(Case):
             with self.subTest(options):
                 answer = self.job(server, *options)
                 self.assertEqual((answer.code, answer.out, json.loads(answer.err)["error"]["field"]), (64, "", field))
-        self.assertEqual(server.json("status")["feature_level"], 1)
 
     def test_the_limit_of_a_tenant_and_the_resp_commands(self):
         resp = address()
@@ -245,21 +242,11 @@ class OneServer(Case):
 
 
 class Replicated(Case):
-    def test_below_level_6_and_through_an_agent_and_a_failover(self):
+    def test_through_an_agent_and_a_failover(self):
         cluster = Cluster()
         self.addCleanup(cluster.close)
-        cluster.json("feature-level", "5")
         agent = self.agent(cluster.endpoints)
-        for where in (cluster, agent):
-            answer = self.job(where)
-            self.assertEqual((answer.code, answer.out), (64, ""))
-            self.assertIn("feature level 6", answer.err)
-        cluster.json("namespace", "set", "default", "--runs-per-tenant", "10000")
-        self.assertIn("level 6", cluster.run("namespace", "set", "default", "--runs-per-tenant", "5").err)
-
-        cluster.json("feature-level", "6")
         self.assert_runs(agent, *PER_YEAR)
-        self.assertIn("feature level 7", self.job(agent, *MONTHLY).err)
         first = self.start(agent.address, "first", *ONCE, "--ttl", "1m")
         self.wait_running(first)
         second = self.start(cluster.endpoints, "second")
@@ -270,7 +257,6 @@ class Replicated(Case):
         answer = second.wait()
         self.assertEqual((answer.code, answer.out), (0, ""), answer)
         self.assert_done(agent)
-        cluster.json("feature-level", "7")
         self.assert_runs(agent, *MONTHLY)
         key = agent.json("describe", "job")["last_success"]["key"]
         self.assertTrue(cluster.json("runs", "forget", "job", key)["forgotten"])
@@ -291,7 +277,6 @@ class Replicated(Case):
 
         for node in (a, b):
             repeat(node, "region", "status", until=lambda status: status["renewed"] and len(status["regions"]) == 2)
-            node.json("feature-level", "7")
         repeat(a, "namespace", "create", "eu.jobs", "--protection", "fenced", "--runs-per-tenant", "7")
         options = (*ONCE, "-n", "eu.jobs")
         repeat(b, "acquire", "probe", "-n", "eu.jobs")

@@ -45,7 +45,7 @@ class SharedLocks(inspection.TestCase):
         self.assertEqual([holder["slot"] for holder in page["holders"] + rest["holders"]], [0, 2, 1])
         self.assertEqual(rest["next_page_token"], "")
 
-    def test_wrong_options_name_their_field_and_leave_the_feature_level(self):
+    def test_wrong_options_name_their_field(self):
         for field, options in (("limit", {"limit": 0}), ("limit", {"limit": 1_000_001}), ("permits", {"permits": 1}),
                                ("permits", {"limit": 2, "permits": 3}), ("permits", {"limit": 2, "permits": 0})):
             self.assertEqual(self.http.post(SHARED, 400, resource="a", **options)["field"], field, options)
@@ -53,9 +53,7 @@ class SharedLocks(inspection.TestCase):
             self.assertIn(f"(field {field},", str(self.resp.call("HOLDFAST.ACQUIRESHARED", "a", *words)))
         self.assertIn("limit", self.http.post("/v1/locks/acquire", 400, resource="a", limit=2)["detail"])
         self.assertIsInstance(self.resp.call("HOLDFAST.ACQUIRE", "a", "LIMIT", 2), Exception)
-        self.assertIn("feature level 6", str(self.resp.call("HOLDFAST.BREAKHOLDER", "a", 1, "REASON", "stuck")))
         self.assertEqual(self.http.get("/v1/locks/holders", resource="a")["holders"], [])
-        self.assertEqual(int(self.service.json("status")["feature_level"]), 1)
 
     def test_other_kinds_of_locks_find_it_held_and_without_a_leader(self):
         leases = Leases(self.service.address)

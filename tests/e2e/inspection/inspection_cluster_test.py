@@ -126,7 +126,6 @@ class Standby(Case):
     def test_it_shows_the_demand_for_a_pool_and_counts_the_commands_of_the_leader(self):
         self.start(2)
         leader, standby = self.nodes.values()
-        leader.cli("feature-level", "2")
         leader.cli("quota", "create", "api", "--rate", "100/s", "--burst", "100", "--regions", "eu")
         self.assertIn("renewed", leader.post("/v1/quota/renew", agent="a1", region="eu", start=1, first=True,
                                              demand=[{"pool": "api", "rate": 5000}]))

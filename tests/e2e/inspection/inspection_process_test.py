@@ -153,7 +153,6 @@ class Processes(inspection.TestCase):
             self.assertEqual(holder["process"], self.process_of(first, "first"))
 
     def test_locks_without_a_process(self):
-        self.api.post("/v1/feature-level/set", level=3)
         with contextlib.closing(resp.Resp(self.tcp_address)) as over_tcp:
             self.assertEqual(over_tcp.outcome("HOLDFAST.ACQUIRE", "tcp")["outcome"], "GRANTED")
             self.assertEqual(self.resp(self.host).call("SET", "redis", "v", "NX", "PX", 30_000), "OK")

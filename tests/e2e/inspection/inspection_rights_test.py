@@ -173,7 +173,6 @@ class Reasons(Case):
              ("/v1/quota/central/set", "SET_CENTRAL_POOL", {"tokens": 1000, "period_seconds": 1, "burst": 1000}))
 
     def test_the_reason_for_a_change_of_a_pool_precedes_its_command(self):
-        self.root.post("/v1/feature-level/set", level=5)
         reason = "<b>sale</b> \u05e9\u05dc\u05d5\u05dd".ljust(252, ".")  # 256 bytes
         expected = []
         for path, verb, spec in self.POOLS:
@@ -184,7 +183,6 @@ class Reasons(Case):
             self.assertTrue(self.root.post(path, **request, reason=reason)["accepted"])
             expected += [(kind, verb, "root", "ours", verb.lower(), text)
                          for kind, text in (("command", None), ("reason", reason), ("command", None))]
-        self.root.post("/v1/feature-level/set", level=6)
         self.root.post("/v1/quota/central/set-plans", 400, namespace="ours", pool="set_central_pool", reason=reason,
                        changes=[{"key": "a-customer"}])
         expected += [(kind, "SET_KEY_PLANS", "root", "ours", "set_central_pool", text)

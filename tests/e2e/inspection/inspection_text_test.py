@@ -57,7 +57,6 @@ class Words(inspection.TestCase):
             self.assertEqual(limited.names(path, contains="job"), ["stock/100%25"])
 
     def test_every_script_that_has_cases(self):
-        self.api.post("/v1/feature-level/set", level=5)  # The names are long.
         # The old version of Unicode keeps the list the same with every version of Python.
         letters = [letter for letter in map(chr, range(0x80, 0x20000))
                    if unicodedata.ucd_3_2_0.category(letter) in ("Lu", "Ll", "Lt")

@@ -105,7 +105,6 @@ class Election(Case):
 
     def test_the_policy_of_the_namespace_binds(self):
         self.serve()
-        self.service.json("feature-level", "5")
         self.assertIn("ttl_max", self.leases.create(lease("db", "a", 601), 422)["message"])
         self.service.json("namespace", "create", "strict", "--strict", "true")
         self.assertIn("strict", Leases(self.service.address, "strict").create(lease("db", "a"), 403)["message"])
@@ -125,11 +124,10 @@ class OtherClients(Case):
     def test_a_native_lock_appears_held_and_cannot_be_changed(self):
         self.serve()
         granted = self.service.json("acquire", "db", "--owner", "cron", "--ttl", "5m")
-        for _ in range(2):  # The first write raises the feature level.
-            self.assertIn("native", self.leases.delete("db", 409)["message"])
-            seen = self.leases.get("db")
-            self.assertEqual((holder_of(seen), token_of(seen)), ("holdfast:cron", int(granted["fencing_token"])))
-            self.leases.create(lease("db", "a"), 409)
+        self.assertIn("native", self.leases.delete("db", 409)["message"])
+        seen = self.leases.get("db")
+        self.assertEqual((holder_of(seen), token_of(seen)), ("holdfast:cron", int(granted["fencing_token"])))
+        self.leases.create(lease("db", "a"), 409)
         for holder in ("a", "", "holdfast:cron"):
             self.leases.update(with_holder(seen, holder), 409)
         self.assertEqual(names(self.leases.list(fieldSelector="metadata.name=db")), ["db"])
@@ -244,13 +242,12 @@ class ListsAndWatches(Case):
 
 
 class BadInput(Case):
-    def test_it_does_not_raise_the_feature_level(self):
+    def test_a_missing_target_or_a_long_duration_is_refused(self):
         self.serve()
         Leases(self.service.address, "typo").create(lease("db", "a"), 404)
         self.leases.create(lease("db", "a", 601), 422)
         self.leases.delete("db", 404)
         self.leases.patch("db", lease("db", "a"), 404)
-        self.assertEqual(self.service.json("status")["feature_level"], 1)
 
     def test_it_gets_a_status_and_changes_nothing(self):
         self.serve()
@@ -287,7 +284,6 @@ class Rights(Case):
         self.assertEqual(self.leases.get("db", 401)["reason"], "Unauthorized")
         self.assertEqual(self.leases.call("GET", "/apis")[0], 401)
         of("reader").create(lease("db", "pod-0"), 403)
-        self.assertEqual(inspection.Client(self, self.service, "root").cli("status")["feature_level"], 1)
         held = of("east").create(lease("db", "pod-0"))
         self.assertEqual(of("reader").get("db"), held)
         for limited in (of("team"), of("team", ""), of("app"), of("app", "")):

@@ -13,14 +13,12 @@ def wait_lead(leases, identity, seconds=300):
 
 
 class InACluster(unittest.TestCase):
-    def test_a_lease_needs_level_5_and_then_survives_a_failover(self):
+    def test_a_lease_survives_a_failover(self):
         cluster = Cluster()
         self.addCleanup(cluster.close)
         leader = cluster.wait_leader()
         leases = Leases(cluster.nodes[(leader + 1) % 3].address)
-        self.assertIn("holdfast feature-level 5", leases.create(lease("db", "a"), 503)["message"])
         leases.get("db", 404)
-        harness.wait_until(lambda: cluster.run("feature-level", "5").code == 0, "the level is raised")
         first = leases.create(lease("db", "a"))
         leases.create(lease("other", "old"))
         leases.delete("other")
@@ -45,8 +43,6 @@ class AcrossRegions(unittest.TestCase):
         world = World(nodes=1)
         self.addCleanup(world.close)
         world.create("a", "eu.control", "--protection", "fenced")
-        for region in (world["a"], world["b"]):
-            region.wait(lambda at=region: at.try_json("feature-level", "5"), "feature level 5")
         world["b"].wait(lambda: world["b"].try_json("namespace", "alias", "control", "eu.control"), "the alias")
         in_a, in_b = Leases(world["a"].nodes[0].http, "eu.control"), Leases(world["b"].nodes[0].http, "control")
 

@@ -1,5 +1,5 @@
-"""Tests gRPC's protocol frame by frame. If HOLDFAST_PREVIOUS names the program of release 0.3.0, whose server was that
-of gRPC's library, every case also runs there, and must end alike unless it states the difference."""
+"""Tests gRPC's protocol frame by frame. If HOLDFAST_PREVIOUS names the program of the previous release, every case also
+runs there, and must end alike."""
 
 import base64
 import functools
@@ -40,7 +40,7 @@ def outcome(stream):
 
 
 GZIP = {"grpc-encoding": "gzip"}
-# Each has the fields and the body of a call of Describe, its outcome, and that at 0.3.0 if it was another.
+# Each has the fields and the body of a call of Describe, and its outcome.
 CALLS = {
     "plain": ({}, prefixed(JOB), "OK"),
     "a subtype": ({"content-type": "application/grpc+proto"}, prefixed(JOB), "OK"),
@@ -55,10 +55,10 @@ CALLS = {
     "gzip": (GZIP, prefixed(gzip.compress(JOB), 1), "OK"),
     "deflate": ({"grpc-encoding": "deflate"}, prefixed(zlib.compress(JOB), 1), "OK"),
     "an encoding that is not used": (GZIP, prefixed(JOB), "OK"),
-    "an unknown encoding": ({"grpc-encoding": "snappy"}, prefixed(b"\xff", 1), "UNIMPLEMENTED", "INTERNAL"),
-    "damaged gzip": (GZIP, prefixed(JOB, 1), "INTERNAL", "reset 2"),
+    "an unknown encoding": ({"grpc-encoding": "snappy"}, prefixed(b"\xff", 1), "UNIMPLEMENTED"),
+    "damaged gzip": (GZIP, prefixed(JOB, 1), "INTERNAL"),
     "compression without an encoding": ({}, prefixed(gzip.compress(JOB), 1), "INTERNAL"),
-    "an invalid flag": ({}, prefixed(JOB, 2), "INTERNAL", "INVALID_ARGUMENT"),
+    "an invalid flag": ({}, prefixed(JOB, 2), "INTERNAL"),
     "the largest message": ({}, prefixed(padded(LIMIT)), "OK"),
     "one byte more": ({}, prefixed(padded(LIMIT + 1)), "RESOURCE_EXHAUSTED"),
     "one byte more after gzip": (GZIP, prefixed(gzip.compress(padded(LIMIT + 1)), 1), "RESOURCE_EXHAUSTED"),
@@ -67,10 +67,10 @@ CALLS = {
     "two messages": ({}, prefixed(JOB) * 2, "OK"),
     "half a message": ({}, prefixed(JOB)[:-1], "INTERNAL"),
     "no protobuf": ({}, prefixed(b"\xff"), "INTERNAL"),
-    "no protobuf in a stream": ({":path": STREAM}, prefixed(b"\xff"), "INTERNAL", "OK"),
+    "no protobuf in a stream": ({":path": STREAM}, prefixed(b"\xff"), "INTERNAL"),
     "an empty stream": ({":path": STREAM}, b"", "OK"),
-    "no TE": ({"te": None}, prefixed(JOB), "OK", "reset 13"),
-    "another content type": ({"content-type": "application/json"}, prefixed(JOB), "HTTP 415", "OK"),
+    "no TE": ({"te": None}, prefixed(JOB), "OK"),
+    "another content type": ({"content-type": "application/json"}, prefixed(JOB), "HTTP 415"),
 }
 
 
@@ -102,13 +102,12 @@ class Protocol(security_test.WithCertificates):
     @differential
     def test_outcomes(self):
         self.start()
-        for name, (headers, body, *expected) in CALLS.items():
+        for name, (headers, body, expected) in CALLS.items():
             with self.subTest(name, release=self.release):
                 client = http2.Connection(self, self.holdfast.address)
                 stream = client.finish(client.write(client.open("POST", DESCRIBE, GRPC | headers), body, end=True))
-                self.assertEqual(outcome(stream), expected[0 if self.release == "current" else -1])
-                if self.release == "current":  # 0.3.0 closes the connection after too much metadata.
-                    self.assertEqual(outcome(client.call(HEALTH)), "OK")
+                self.assertEqual(outcome(stream), expected)
+                self.assertEqual(outcome(client.call(HEALTH)), "OK")
 
     @differential
     def test_a_message_may_arrive_byte_by_byte(self):

@@ -171,7 +171,6 @@ def raw_post(path, fields, *headers):
 
 class Verbs(HttpCase):
     def check_quotas(self, post, both):
-        self.assertIs(post("/v1/feature-level/set", level=2)["accepted"], True)
         limit = {"rate": "5000", "burst": "9000"}
         made = post("/v1/quota/set", pool="api", spec={"limit": limit, "regions": [{"name": "eu"}]})
         self.assertEqual(made, {"accepted": True, "limit": "", "in_force": limit})
@@ -184,7 +183,6 @@ class Verbs(HttpCase):
         self.assertIs(post("/v1/quota/drop", pool="api")["existed"], True)
 
     def check_central_pools(self, post, both):
-        self.assertIs(post("/v1/feature-level/set", level=5)["accepted"], True)
         spec = {"tokens": 1000, "period_seconds": 86400, "burst": 2000}
         self.assertIs(post("/v1/quota/central/set", pool="daily", spec=spec)["accepted"], True)
         self.assertIs(post("/v1/quota/take", prices=[{"pool": "daily"}])["admitted"], True)
@@ -258,7 +256,6 @@ class Verbs(HttpCase):
         self.assertIn("no block", post("/v1/namespaces/unblock", 404, name="jobs", reason="test")["detail"])
         self.assertIs(post("/v1/feature-level/set", level=1)["accepted"], True)
         self.check_quotas(post, both)
-        post("/v1/feature-level/set", level=3)
         self.assertGreater(int(post("/v1/locks/allot-token", resource="elsewhere")["fencing_token"]), 1)
         self.check_central_pools(post, both)
         due = post("/v1/locks/check-run", resource="report", period="3600s")["due"]

@@ -117,7 +117,6 @@ class Commands(WithAdmin):
         self.assertEqual(self.http(token("team"), "/v1/identities/add", {"name": "a", "token": token("a")}), 403)
         self.assertEqual(self.http(token("team"), "/v1/identities"), 403)
         self.assertFalse(pathlib.Path(out[1]).exists())
-        self.assertEqual(self.admin("status")["feature_level"], 1)
 
     def test_only_the_configuration_turns_authentication_on(self):
         self.holdfast, self.admin_env = self.server(), {}

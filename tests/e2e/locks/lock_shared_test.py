@@ -6,7 +6,6 @@ import signal
 from typing import Any
 
 from lib import harness
-from lib.cluster import Cluster
 
 # A job fails if another one has its slot. It runs until the test opens its pipe.
 JOB = """
@@ -183,7 +182,7 @@ class Output(Case):
 
 
 class Mistakes(Case):
-    def test_invalid_options_name_their_field_and_do_not_raise_the_level(self) -> None:
+    def test_invalid_options_name_their_field(self) -> None:
         invalid = ((("--limit", "0"), "limit"), (("--limit", "1000001"), "limit"), (("--limit", "4294967297"), "limit"),
                    (("--permits", "1"), "permits"), (("--shared", "--permits", "1"), "permits"),
                    (("--limit", "2", "--permits", "0"), "permits"), (("--limit", "2", "--permits", "3"), "permits"))
@@ -195,20 +194,6 @@ class Mistakes(Case):
             self.assertEqual((answer.code, answer.out, json.loads(answer.err)["error"]["field"]), (64, "", field))
         answer = self.holdfast.run("elect", "a", "--value", "v", "--shared")
         self.assertEqual((answer.code, "unknown option --shared" in answer.err), (64, True), answer)
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 1)
-        self.assertIn("feature level was raised to 6", self.holdfast.run("lock", "a", "--shared", "--", "true").err)
-
-
-class InCluster(harness.TestCase):
-    def test_below_level_6_the_error_says_what_to_do(self) -> None:
-        cluster = Cluster(size=1)
-        self.addCleanup(cluster.close)
-        cluster.json("feature-level", "5")
-        for words in (("acquire", "a", "--shared"), ("lock", "a", "--limit", "2", "--", "echo", "ran")):
-            answer = cluster.run(*words)
-            self.assertEqual((answer.code, answer.out), (64, ""), answer)
-            self.assertRegex(answer.err, "shared locks need feature level 6.*holdfast feature-level 6")
-        self.assertEqual(cluster.json("describe", "a")["state"], "FREE")
 
 
 if __name__ == "__main__":

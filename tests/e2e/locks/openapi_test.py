@@ -81,7 +81,6 @@ class OpenApiCase(http_test.HttpCase):
 class Operations(OpenApiCase):
     def test_every_operation_matches_the_file(self):
         self.start()
-        self.holdfast.json("feature-level", "5")
         self.use_locks()
         self.use_shared_locks()
         self.use_sessions()
@@ -316,7 +315,6 @@ class WrongFile(OpenApiCase):
         self.start()
         self.schema("GET", "/v1/locks/list", "parameters").clear()
         self.assert_noticed("prefix", self.read, "/v1/locks/list", prefix="a")
-        self.holdfast.json("feature-level", "5")
         self.post("/v1/quota/central/set", pool="api", spec=LIMIT)
         del self.schema("POST", "/v1/allow", "responses", "200", "headers")["RateLimit"]
         self.assert_noticed("RateLimit in", self.post, "/v1/allow", pool="api")

@@ -290,16 +290,14 @@ class Connections(ServerCase):
 
 
 class Policies(ServerCase):
-    def test_the_limit_and_endless_locks_are_policies_that_need_level_5(self):
+    def test_the_limit_and_endless_locks_are_policies(self):
         holdfast, file = self.holdfast, self.path("namespaces.json")
         policy = holdfast.json("namespace", "get", "default")["policy"]
         self.assertEqual((policy["redis_ttl_max_ms"], policy["redis_endless_locks"]), (7 * DAY, False))
         holdfast.json("namespace", "export", file)
-        holdfast.json("namespace", "import", file)  # The defaults need no level.
+        holdfast.json("namespace", "import", file)
         create = ("namespace", "create", "redis-1", "--redis-ttl-max", "30d", "--redis-endless-locks", "true")
-        self.assertLess(holdfast.json("status")["feature_level"], 5)
         holdfast.json(*create)
-        self.assertEqual(holdfast.json("status")["feature_level"], 5)
         self.assertIn("hold_max", holdfast.run("namespace", "set", "redis-1", "--hold-max", "1h").err)
         holdfast.json("namespace", "export", file)
         holdfast.json("namespace", "delete", "redis-1")
@@ -429,10 +427,8 @@ class Rights(ServerCase):
 class Durability(ServerCase):
     def test_first_lock_kill_and_restore(self):
         self.assertIsNone(self.call("GET Kept"))
-        self.assertLess(self.holdfast.json("status")["feature_level"], 3)
         token = self.call.pipeline("SELECT 1", "SETNX short v", "SETNX gone v", "DEL gone",
                                    ("SET", "Kept", b"\0\xff", "NX", "EX", 1000), "EXPIRE Kept 3000", "GET Kept#")[-1]
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 3)
         self.holdfast.restart()
         call = self.connect()
         self.assertEqual(call.pipeline("SELECT 1", "GET Kept#", "SET Kept w NX"), ["OK", token, None])

@@ -237,14 +237,11 @@ class BesideRedis(ServerCase):
 
 
 class Replicated(Case):
-    def test_from_the_feature_level_to_the_loss_of_all_leaders(self):
+    def test_from_shared_scripts_to_the_loss_of_all_leaders(self):
         program = node_client()
         self.cluster = Cluster()
         self.addCleanup(self.cluster.close)
         clients = [self.connect(each.resp) for each in self.cluster.nodes]
-        for client in clients:
-            self.refused(self.served(client, "SET a v NX"), "^ERR .*holdfast feature-level 3")
-        self.cluster.json("feature-level", "3")
         for number, client in enumerate(clients):
             sha1 = self.served(client, "SCRIPT", "LOAD", f"return {number}")
             self.assertEqual(self.served(clients[number - 1], "EVALSHA", sha1, 0), number)

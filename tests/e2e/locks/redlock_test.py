@@ -105,7 +105,6 @@ class Beginnings(RedlockTest):
     """These tests need no vote from the shared masters, so they run while those wait out their first TTL."""
 
     def test_allotted_tokens_rise_over_kills(self):
-        self.post("/v1/feature-level/set", level=3)
         tokens = []
         for name in "abc":
             tokens.append(self.holdfast.json("acquire", name, "--ttl", "1m")["fencing_token"])
@@ -153,7 +152,6 @@ class Beginnings(RedlockTest):
 class Locks(RedlockTest):
     def setUp(self):
         super().setUp()
-        self.post("/v1/feature-level/set", level=3)
         harness.wait_until(lambda: all(master.has_a_vote() for master in MASTERS), "the masters have votes")
 
     def keys(self):

@@ -392,7 +392,6 @@ class Standby(resp_tls.TestCase):
                 config, name=role)
             harness.wait_until(lambda: nodes[role].run("status", "-o", "json", *access).json.get("role") == role,
                                nodes[role].logged)
-        harness.wait_until(lambda: nodes["leader"].run("feature-level", "3", *access).code == 0, "the level is raised")
         client = self.connect(self.context("app"))
         self.assertEqual(client.call("SET", "mine/job", "v", "NX", "PX", 300000), "OK")
         self.assertRegex(str(client.call("SET", "other", "v", "NX", "PX", 300000)), "^NOPERM ")

@@ -241,7 +241,6 @@ class Replicated(Case):
                    name="disk/node")
         self.wait_granted("first")
         client = self.redis()
-        harness.wait_until(lambda: self.node.run("feature-level", "3").code == 0, "the level of Redis locks")
         shortages.limit_descriptors(self.node.process)
         with flood(self, self.resp) as refused:
             self.assertIn(b"too many connections", read_until_closed(refused))

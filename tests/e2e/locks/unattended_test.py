@@ -193,7 +193,7 @@ class AuditLog(harness.TestCase):
 
 class FullDisk(harness.TestCase):
     def test_the_audit_log_and_backups_give_way_and_resume(self):
-        """The audit log has no limits, as in a configuration of release 0.3.0."""
+        """The audit log has no limits of its own."""
         disk = pathlib.Path(shortages.small_disk(self, "64m"))
         audit, backups = disk / "audit.jsonl", disk / "backups"
         server = self.server(*ageing.SHORT_LOG, *settings(audit_log=audit, disk_reserve_bytes="16MiB",

@@ -51,18 +51,12 @@ class Verify(harness.TestCase):
         self.assertEqual(again.code, 0, again)
         self.assertIn(f"\n{report['shared_grants']} of the grants were shared\n\nSOUND\n", again.out)
 
-    def test_shared_locks_are_checked_only_at_their_feature_level(self):
+    def test_shared_locks_are_checked_unless_they_are_left_out(self):
         server = self.server()
-        level = server.json("status")["feature_level"]
-        report = self.verify(server, "--duration", "1s")
-        self.assertIn("feature level 6", report["shared_not_checked"])
-        self.assertEqual([rule["rule"] for rule in report["rules"]], RULES)
-        self.assertEqual(server.json("status")["feature_level"], level)
-
-        server.json("feature-level", "6")
         self.assertGreater(self.verify(server, "--duration", "1s")["shared_grants"], 0)
         report = self.verify(server, "--duration", "1s", "--no-shared")
         self.assertEqual((report["shared_grants"], report["shared_not_checked"]), (0, "--no-shared was given"))
+        self.assertEqual([rule["rule"] for rule in report["rules"]], RULES)
 
     def test_a_server_that_is_killed(self):
         server = self.server()
