@@ -369,7 +369,6 @@ void AddInit(CommandLine& line) {
       .Number("--days", init->days,
               "How long the API's certificates are valid; they renew themselves (365)")
       .Flag("--no-permit", init->no_permit, "")
-      .Hidden()
       .Flag("--no-resolve", init->no_resolve, "Accept host names that do not resolve here")
       .Example(
           "holdfast cluster init --nodes a.example,b.example,c.example\n"
