@@ -27,7 +27,7 @@ tags:
   - name: quota
     description: >-
       Rate limits. Amounts under `/v1/quota/` are in thousandths of a token. The service decides each request for a
-      central pool, and agents decide those for a leased pool. Central pools need feature level 5.
+      central pool, and agents decide those for a leased pool.
 paths:
   /v1/locks/acquire:
     post:
@@ -62,9 +62,7 @@ paths:
       operationId: acquireSharedLock
       tags: [locks]
       summary: "Acquire a lock in shared mode, or permits of a semaphore"
-      description: >-
-        This works like an acquire, and its lease is renewed, released and cancelled in the same way. It needs feature
-        level 6.
+      description: "This works like an acquire, and its lease is renewed, released and cancelled in the same way."
       parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
       requestBody:
         required: true
@@ -589,7 +587,7 @@ paths:
       operationId: allotToken
       tags: [locks]
       summary: Issue a fencing token for a lock that is held outside of Holdfast
-      description: "This takes no lock, and is safe to retry. It needs feature level 3."
+      description: "This takes no lock, and is safe to retry."
       parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
       requestBody:
         required: true
@@ -615,7 +613,7 @@ paths:
       operationId: checkRun
       tags: [locks]
       summary: Check whether the job of a lock has succeeded in this period or for this key
-      description: "Check again after you have acquired the lock. This needs feature level 6, and is safe to retry."
+      description: Check again after you have acquired the lock. This is safe to retry.
       parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
       requestBody:
         required: true
@@ -725,7 +723,7 @@ paths:
       operationId: forgetRun
       tags: [locks]
       summary: Delete the record of a run
-      description: "This needs feature level 7. This operation needs the role `admin`."
+      description: "This operation needs the role `admin`."
       parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
       requestBody:
         required: true
@@ -751,7 +749,7 @@ paths:
       operationId: recordRun
       tags: [locks]
       summary: Record that the job of a lock has succeeded
-      description: "Send this before you release the lock. It needs feature level 6, and is safe to retry."
+      description: Send this before you release the lock. It is safe to retry.
       parameters: [{$ref: "#/components/parameters/Holdfast-Linger"}]
       requestBody:
         required: true
@@ -1542,7 +1540,7 @@ paths:
       operationId: setKeyPlans
       tags: [quota]
       summary: "Give keys limits of their own, or remove them"
-      description: "It needs feature level 6, and is safe to retry. This operation needs the role `admin`."
+      description: "It is safe to retry. This operation needs the role `admin`."
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/SetKeyPlansRequest"}}}
@@ -1929,7 +1927,7 @@ components:
       description: The namespace or the pool does not exist.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     FailedPrecondition:
-      description: "The service lacks a feature, for example at a low feature level."
+      description: "The service lacks a feature, for example during an upgrade."
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Overloaded:
       description: "The server is overloaded. Nothing was changed, so retry later."
@@ -1996,7 +1994,7 @@ components:
             Identifies one logical request, and makes it safe to retry. It has 1 to 64 characters from ! to ~.
         granted: {$ref: "#/components/schemas/Grant"}
         refused: {$ref: "#/components/schemas/Refusal"}
-        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        name: {type: string, description: "The readable spelling of `resource`."}
     AcquireSharedRequest:
       type: object
       required: [resource]
@@ -2545,7 +2543,7 @@ components:
         index: {$ref: "#/components/schemas/Uint64", description: A position in the service's log.}
         domain: {type: string}
         region: {type: string}
-        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        name: {type: string, description: "The readable spelling of `resource`."}
         mode: {$ref: "#/components/schemas/LockMode"}
         sharing: {$ref: "#/components/schemas/Sharing"}
         holders: {type: array, items: {$ref: "#/components/schemas/Holder"}}
@@ -2645,9 +2643,7 @@ components:
           format: date-time
           description: The end of the lease by the server's wall clock. Use it only for display.
         lease_fp: {type: string, description: A fingerprint of the lease ID that is safe to log.}
-        fence:
-          type: string
-          description: "The token and the lock as `TOKEN@LOCK`, to be sent to a guard unchanged. Older servers omit it."
+        fence: {type: string, description: "The token and the lock as `TOKEN@LOCK`, to be sent to a guard unchanged."}
         shared: {$ref: "#/components/schemas/Share"}
         slot:
           type: integer
@@ -2916,7 +2912,7 @@ components:
         state: {$ref: "#/components/schemas/DescribeResponseState"}
         holder: {$ref: "#/components/schemas/Holder"}
         queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
-        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        name: {type: string, description: "The readable spelling of `resource`."}
         sharing: {$ref: "#/components/schemas/Sharing"}
     ListRunsRequest:
       type: object
@@ -3020,7 +3016,7 @@ components:
           description: >-
             The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
             literal `%` is `%25`. Responses have the escaped form of the name.
-        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        name: {type: string, description: "The readable spelling of `resource`."}
         waiter: {$ref: "#/components/schemas/Waiter"}
         holder_owner: {type: string, description: The owner of the holder. It is empty while nobody holds the lock.}
         queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
@@ -3357,7 +3353,7 @@ components:
           description: >-
             The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
             literal `%` is `%25`. Responses have the escaped form of the name.
-        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        name: {type: string, description: "The readable spelling of `resource`."}
         key: {type: string, description: Selects the bucket of a per-key pool. Any other pool rejects a key.}
         owner: {type: string, description: A label of at most 128 bytes that tells people who the client is.}
         fencing_token:
@@ -3411,7 +3407,7 @@ components:
           description: >-
             The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, so a
             literal `%` is `%25`. Responses have the escaped form of the name.
-        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        name: {type: string, description: "The readable spelling of `resource`."}
         state: {$ref: "#/components/schemas/DescribeResponseState"}
         holder: {$ref: "#/components/schemas/Holder"}
         queue_length: {type: integer, format: int64, minimum: 0, maximum: 4294967295}
@@ -3605,7 +3601,7 @@ components:
           description: "The value that the leader of an election has published. It has at most 1,024 bytes."
         reason: {type: string}
         at: {type: string, format: date-time}
-        name: {type: string, description: "The readable spelling of `resource`. Older servers omit it."}
+        name: {type: string, description: "The readable spelling of `resource`."}
         mode: {$ref: "#/components/schemas/LockMode"}
         shared: {$ref: "#/components/schemas/Share"}
         slot:
@@ -3632,7 +3628,7 @@ components:
       properties: {index: {$ref: "#/components/schemas/Uint64", description: A position in the service's log.}}
     WindowUsage:
       type: object
-      required: [used, limit, remaining, start, end, adjustment]
+      required: [used, limit, remaining, start, end, adjustment, maybe_billed]
       properties:
         used: {$ref: "#/components/schemas/Uint64"}
         limit: {$ref: "#/components/schemas/Uint64"}
@@ -3642,3 +3638,4 @@ components:
         start: {$ref: "#/components/schemas/Int64"}
         end: {$ref: "#/components/schemas/Int64"}
         adjustment: {$ref: "#/components/schemas/Int64"}
+        maybe_billed: {type: boolean}

@@ -33,7 +33,7 @@ TAGS = {
     "sessions": "A session keeps many locks alive with one keepalive.",
     "elections": "An election is a lock whose holder publishes a value.",
     "quota": "Rate limits. Amounts under `/v1/quota/` are in thousandths of a token. The service decides each request "
-             "for a central pool, and agents decide those for a leased pool. Central pools need feature level 5.",
+             "for a central pool, and agents decide those for a leased pool.",
 }
 
 ADMIN = "This operation needs the role `admin`."
@@ -48,8 +48,7 @@ ROUTES = (
           "outcome, send the same request with the same `request_id`. After a refusal, use a new one."),
     Route("/v1/locks/acquire-shared", "acquireSharedLock", "Locks.AcquireShared", "post",
           "Acquire a lock in shared mode, or permits of a semaphore",
-          "This works like an acquire, and its lease is renewed, released and cancelled in the same way. It needs "
-          "feature level 6."),
+          "This works like an acquire, and its lease is renewed, released and cancelled in the same way."),
     Route("/v1/locks/renew", "renewLock", "Locks.Renew", "post", "Renew a lease",
           "Renew after a third of the TTL. A renewal also confirms a provisional grant. It is safe to retry."),
     Route("/v1/locks/release", "releaseLock", "Locks.Release", "post", "Release a lock",
@@ -73,18 +72,18 @@ ROUTES = (
           "This does not replace fencing, because the response may be out of date when it arrives."),
     Route("/v1/locks/allot-token", "allotToken", "Locks.AllotToken", "post",
           "Issue a fencing token for a lock that is held outside of Holdfast",
-          "This takes no lock, and is safe to retry. It needs feature level 3."),
+          "This takes no lock, and is safe to retry."),
     Route("/v1/locks/check-run", "checkRun", "Locks.CheckRun", "post",
           "Check whether the job of a lock has succeeded in this period or for this key",
-          "Check again after you have acquired the lock. This needs feature level 6, and is safe to retry."),
+          "Check again after you have acquired the lock. This is safe to retry."),
     Route("/v1/locks/check-period", "checkPeriod", "Locks.CheckPeriod", "post",
           "Check whether the job of a lock has succeeded in the period in which a call began",
           "Under the lock, check the response's key with `/v1/locks/check-run`. This is safe to retry."),
     Route("/v1/locks/runs", "listRuns", "Locks.ListRuns", "get post", "List the records of successful runs"),
     Route("/v1/locks/forget-run", "forgetRun", "Locks.ForgetRun", "post", "Delete the record of a run",
-          f"This needs feature level 7. {ADMIN}"),
+          ADMIN),
     Route("/v1/locks/record-run", "recordRun", "Locks.RecordRun", "post", "Record that the job of a lock has succeeded",
-          "Send this before you release the lock. It needs feature level 6, and is safe to retry."),
+          "Send this before you release the lock. It is safe to retry."),
     Route("/v1/locks/break", "breakLock", "Locks.Break", "post", "Take a lock away from its holder",
           f"The holder can no longer renew its lease. Check the lock before you retry. {ADMIN}"),
     Route("/v1/locks/watch", "watchLocks", "Locks.Watch", "get", "Stream the changes of the locks with a prefix",
@@ -122,7 +121,7 @@ ROUTES = (
     Route("/v1/quota/central/list", "listCentralPools", "CentralQuota.ListCentralPools", "get post",
           "List the central pools with a prefix"),
     Route("/v1/quota/central/set-plans", "setKeyPlans", "CentralQuota.SetKeyPlans", "post",
-          "Give keys limits of their own, or remove them", f"It needs feature level 6, and is safe to retry. {ADMIN}"),
+          "Give keys limits of their own, or remove them", f"It is safe to retry. {ADMIN}"),
     Route("/v1/quota/central/usage", "listKeyUsage", "CentralQuota.ListKeyUsage", "get post",
           "List what the keys of a central pool have used"),
     Route("/v1/quota/take", "takeTokens", "CentralQuota.Take", "post", "Take tokens from several central buckets",
@@ -134,7 +133,7 @@ REQUIRED = {"resource", "lease_id", "session_id", "pool", "spec", "prices", "acq
             "BreakRequest.reason", "BreakHolderRequest.reason", "BreakHolderRequest.fencing_token"}
 NOT_REQUIRED = {"AcquireRequest.session_id", "AcquireSharedRequest.session_id", "AllowRequest.pool",
                 "AllowRequest.prices"}
-# A response omits these fields if they do not apply, or if the server is older than they are.
+# A response omits these fields if they do not apply.
 OMITTED = {"AcquireResponse.name", "DescribeResponse.name", "ListResponseItem.name", "WatchEvent.name", "Grant.fence",
            "DescribeResponse.mode", "DescribeResponse.holders", "WatchEvent.mode", "Waiter.blocks_queue",
            "BreakResponse.holders", "Problem.field", "Problem.limit", "Problem.violated-policies",
@@ -162,7 +161,7 @@ DESCRIPTIONS = {
     "namespace": "The namespace. The default is `default`.",
     "resource": "The name of the lock, in case-sensitive UTF-8 without control characters. `%XX` stands for that byte, "
                 "so a literal `%` is `%25`. Responses have the escaped form of the name.",
-    "name": "The readable spelling of `resource`. Older servers omit it.",
+    "name": "The readable spelling of `resource`.",
     "request_id": "Identifies one logical request, and makes it safe to retry. It has 1 to 64 characters from ! to ~.",
     "owner": "A label of at most 128 bytes that tells people who the client is.",
     "principal": "The authenticated identity of the client.",
@@ -231,7 +230,7 @@ DESCRIPTIONS = {
     "DescribeResponse.transitions": "At most 16 recent changes, newest first.",
     "DescribeResponseState": "`IN_DELAY` means that the lock is not held, but its lock-delay is still running.",
     "Grant.expires_at": "The end of the lease by the server's wall clock. Use it only for display.",
-    "Grant.fence": "The token and the lock as `TOKEN@LOCK`, to be sent to a guard unchanged. Older servers omit it.",
+    "Grant.fence": "The token and the lock as `TOKEN@LOCK`, to be sent to a guard unchanged.",
     "Grant.provisional": "The grant came from the queue. Renew it immediately, and use the lock only after that "
                          "renewal has succeeded.",
     "Grant.slot_fence": "`TOKEN@LOCK/SLOT` with the hold's own token, for a guard of what the slot stands for.",

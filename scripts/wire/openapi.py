@@ -58,7 +58,7 @@ ERRORS = (
     ("401", "Unauthenticated", "The token is missing or invalid.", ("WWW-Authenticate",)),
     ("403", "PermissionDenied", "The identity lacks the right.", ()),
     ("404", "NotFound", "The namespace or the pool does not exist.", ()),
-    ("409", "FailedPrecondition", "The service lacks a feature, for example at a low feature level.", ()),
+    ("409", "FailedPrecondition", "The service lacks a feature, for example during an upgrade.", ()),
     ("429", "Overloaded", "The server is overloaded. Nothing was changed, so retry later.", RETRY_HEADERS),
     ("500", "UnknownOutcome", "The request may have taken effect, as after a broken connection.",
      ("Holdfast-Retry-Here",)),

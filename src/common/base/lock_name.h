@@ -19,10 +19,8 @@ namespace holdfast {
 inline constexpr std::size_t kLockKeyBytesMax = 1024;
 // The escaped name of the longest key can be this long.
 inline constexpr std::size_t kLockNameBytesMax = 3 * kLockKeyBytesMax;
-// Escaped names of up to this length work at every feature level, and with every guard.
+// Escaped names of up to this length work with every guard.
 inline constexpr std::size_t kShortLockNameBytesMax = 255;
-// Longer escaped names need this feature level.
-inline constexpr std::uint32_t kLongLockNamesLevel = 5;
 
 // Returns the escaped name. The result may be longer than a name is allowed to be.
 std::string LockNameOfKey(std::string_view key);

@@ -194,6 +194,7 @@ enum class Bug {
   kEventLacksKeyHash,          // nothing in an event stays the same when its order is repeated
   kSoldOutFromMemory,          // an item that was sold out is refused without a look at its stock
   kChainNamesUnfinished,       // an event follows an operation whose outcome is unknown
+  kRisesAboveDownNode,         // the feature level rises without regard to nodes that are down
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

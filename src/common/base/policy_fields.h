@@ -56,7 +56,7 @@ inline constexpr Duration kPolicyDay = Seconds(86'400);
         "Maximum number of shared holds of one lock")                                              \
   VALUE(std::uint32_t, quota_share_percent, 100, 1, 100, 7,                                        \
         "Percentage of the service's pools, keys, plans and quota agents that the namespace may "  \
-        "use. A namespace that is created at feature level 7 starts with 25")
+        "use. A new namespace starts with 25")
 // clang-format on
 
 template <typename T>

@@ -10,6 +10,8 @@
 #include <fmt/format.h>
 
 #include "holdfast/v1/admin.pb.h"
+#include "service/core/limits.h"
+#include "service/engine/level_rise.h"
 #include "service/engine/status.h"
 
 namespace holdfast::api {
@@ -25,7 +27,6 @@ constexpr auto kRegionNextSteps = std::to_array<std::pair<std::string_view, cons
      "give this cluster another global.region; after a restore, run `holdfast region recover`"},
     {"REGION_REMOVED", "run `holdfast region recover` to make this region join again"},
     {"LEADER_DEPOSED", "wait for this node to find the new leader, and restart it if it does not"},
-    {"FEATURE_LEVEL_TOO_LOW", "upgrade or remove the nodes that run an older release"},
     {"VALIDITY_MISMATCH", "set global.validity to the tier's value, and restart the nodes"},
     {"VOTER_UNREACHABLE", "start that voter or restore the network to it"},
     {"VOTER_UNHEALTHY", "fix the problem that the voter reports, or replace the voter"},
@@ -52,8 +53,7 @@ void AddDiskAlarms(const engine::PeerState& peer, v1::GetStatusResponse& status)
   if (peer.is_behind) {
     AddAlarm(status, "NODE_BEHIND", peer.name,
              "node " + peer.name + " is behind the trimmed log, so its disk is not a whole copy",
-             "it gets a new snapshot by itself; if this lasts, check its log and its free space, "
-             "or upgrade it");
+             "it gets a new snapshot by itself; if this lasts, check its log and its free space");
   }
   if (peer.record.damaged_snapshots > 0) {
     AddDamagedSnapshotAlarm(peer.name, status);
@@ -79,6 +79,34 @@ void AddDamagedMemberAlarm(const journal::etcd::DamagedMember& damaged,
            "etcd, replace that member");
 }
 
+// The node's own record may still be that of the release which it ran before.
+void AddReleaseAlarm(const engine::MemberStatus& member, const engine::PeerState& peer,
+                     v1::GetStatusResponse& status) {
+  if (peer.name == member.name || engine::AllSupport({&peer, 1}, core::kFeatureLevelMax)) {
+    return;
+  }
+  const std::string next_step =
+      "upgrade it; if it is gone for good, run `holdfast node remove " + peer.name + "`";
+  if (!engine::AllSupport({&peer, 1}, core::kFeatureLevelMin)) {
+    AddAlarm(status, "NODE_TOO_OLD", peer.name,
+             fmt::format("node {} has a release older than {}, which cannot work beside this one",
+                         peer.name, core::kOldestPeerRelease),
+             next_step);
+  } else if (member.feature_level == core::kFeatureLevelMax) {
+    AddAlarm(
+        status, "NODE_TOO_OLD", peer.name,
+        fmt::format("node {} has a release that cannot read the log, which is at feature level {}",
+                    peer.name, member.feature_level),
+        next_step);
+  } else {
+    AddAlarm(
+        status, "FEATURE_LEVEL_HELD_BACK", peer.name,
+        fmt::format("node {} has not been upgraded, so the cluster cannot rise to feature level {}",
+                    peer.name, core::kFeatureLevelMax),
+        next_step);
+  }
+}
+
 void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
                    v1::GetStatusResponse& status) {
   constexpr Duration kFailoverWindow = Seconds(900);
@@ -91,6 +119,7 @@ void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
     } else {
       AddDiskAlarms(peer, status);
     }
+    AddReleaseAlarm(member, peer, status);
     if (peer.alive && peer.name != member.name) {
       AddMachineAlarms(peer.name, peer.record.alarms, status);
     }

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "holdfast/v1/admin.pb.h"
+#include "service/core/limits.h"
 #include "service/engine/status.h"
 
 namespace holdfast::api {
@@ -32,9 +33,27 @@ journal::etcd::EndpointHealth& AddHealthyEndpoint(engine::MemberStatus& member) 
   return etcd;
 }
 
+TEST(Alarms, ANodeOfAnEarlierReleaseIsNamed) {
+  engine::MemberStatus member;
+  member.name = "a";
+  member.feature_level = core::kFeatureLevelMin;
+  for (const auto& [name, level] :
+       {std::pair{"a", 7U}, {"b", 7U}, {"c", 6U}, {"d", core::kFeatureLevelMax}}) {
+    engine::PeerState& added = member.peers.emplace_back();
+    added.name = name;
+    added.alive = true;
+    added.record.feature_level_max = level;
+  }
+  EXPECT_EQ(AlarmsOf(member),
+            (std::vector<std::string>{"FEATURE_LEVEL_HELD_BACK b", "NODE_TOO_OLD c"}));
+  member.feature_level = core::kFeatureLevelMax;
+  EXPECT_EQ(AlarmsOf(member), (std::vector<std::string>{"NODE_TOO_OLD b", "NODE_TOO_OLD c"}));
+}
+
 TEST(Alarms, DamageNamesItsMachine) {
   engine::MemberStatus member;
   engine::PeerState& peer = member.peers.emplace_back();
+  peer.record.feature_level_max = core::kFeatureLevelMax;
   peer.name = "b";
   peer.record.address = "192.0.2.2:7430";
   peer.record.damaged_snapshots = 1;
@@ -127,6 +146,7 @@ TEST(Alarms, IdentitiesAreComparedWithEveryNodeThatKnowsTheSameImports) {
   member.file_identities = Hash128("ours");
   for (const std::uint64_t revision : {1U, 2U, 3U, 4U}) {
     engine::PeerState& peer = member.peers.emplace_back();
+    peer.record.feature_level_max = core::kFeatureLevelMax;
     peer.name = std::to_string(revision);
     peer.alive = true;
     peer.record.identities_revision = revision;

@@ -49,20 +49,6 @@ void WriteTakeResult(const core::TakeResult& result, v1::TakeResult& out) {
   }
 }
 
-// Agents of release 0.2.0 reject a whole response, with the results of other pools, if one of its
-// definitions has a value that they do not allow. So the nearest allowed value is sent, and each
-// result has the real definition.
-void WritePoolDefinition(const core::LimitSpec& spec, v1::LimitSpec& out) {
-  WriteLimitSpec(spec, out);
-  if (spec.IsZero()) {
-    out.set_tokens(kOneToken);
-    out.set_burst(spec.window == core::WindowKind::kNone ? kOneToken : 0);
-  }
-  if (spec.window == core::WindowKind::kMonth) {
-    out.set_window_offset_seconds(std::min(spec.window_offset, core::kPlainOffsetMax));
-  }
-}
-
 Result<EngineRequest> ReadSetCentralPool(v1::SetCentralPoolRequest& request,
                                          const std::string& principal) {
   SetDefaultNamespace(request);
@@ -303,7 +289,7 @@ Status WriteTake(const v1::TakeRequest& request, engine::Reply& reply, v1::TakeR
       std::tie(entry, is_first) =
           sent.try_emplace(pool, result.pool_spec.has_value() ? &*result.pool_spec : &result.spec);
       if (is_first) {
-        WritePoolDefinition(*entry->second, (*response.mutable_pools())[pool]);
+        WriteLimitSpec(*entry->second, (*response.mutable_pools())[pool]);
       }
     }
     if (result.spec != *entry->second) {

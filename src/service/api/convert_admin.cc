@@ -44,8 +44,7 @@ void WritePolicy(const core::Policy& policy, v1::Policy& out) {
   HOLDFAST_POLICY_FIELDS(HOLDFAST_TIME, HOLDFAST_VALUE)
 #undef HOLDFAST_TIME
 #undef HOLDFAST_VALUE
-  // A namespace without a share reads as it did in 0.3.0. That release can then import the policy,
-  // and the namespace's own administrator can write it back.
+  // The default is omitted, so that the namespace's own administrator can write the policy back.
   if (policy.quota_share_percent == core::Policy{}.quota_share_percent) {
     out.clear_quota_share_percent();
   }

@@ -215,7 +215,6 @@ TEST(ConvertTest, RefusesBadAdministration) {
   EXPECT_EQ(RefusedField(kCreateNamespace, request), "protection");
   EXPECT_EQ(RefusedField(kGetNamespace, v1::GetNamespaceRequest()), "name");
   EXPECT_EQ(RefusedField(kDeleteNamespace, v1::GetNamespaceRequest()), "name");
-  EXPECT_EQ(RefusedField(kSetFeatureLevel, v1::SetFeatureLevelRequest()), "level");
   v1::BreakRequest without_reason;
   without_reason.set_resource("a");
   EXPECT_EQ(RefusedField(kBreak, without_reason), "reason");

@@ -19,8 +19,7 @@ using google::protobuf::Message;
 
 // The searches.
 
-// Only a search for words has a waiter in its cursor. The page tokens of all others leave it out,
-// so that a node of an older release behind the same load balancer accepts them.
+// Only a search for words has a waiter in its cursor. The page tokens of all others leave it out.
 template <typename Archiver, typename Cursor>
 void ArchivePageToken(Archiver& archive, Cursor& cursor) {
   archive(cursor.name_space, cursor.resource, cursor.position, cursor.slot, cursor.slot_token);

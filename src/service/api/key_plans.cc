@@ -154,7 +154,9 @@ void WriteKeyUsage(const core::KeyUsage& usage, v1::KeyUsage& out) {
   }
   WriteWindowUsage(usage.current, usage.credited, *out.mutable_current());
   for (const core::ClosedPeriod& period : usage.closed) {
-    WriteWindowUsage({period.used, period.limit, period.span}, period.credited, *out.add_closed());
+    v1::WindowUsage& closed = *out.add_closed();
+    WriteWindowUsage({period.used, period.limit, period.span}, period.credited, closed);
+    closed.set_maybe_billed(std::cmp_less_equal(out.closed_size(), usage.maybe_billed));
   }
   if (usage.previous.has_value()) {
     WriteWindowUsage(*usage.previous, /*credited=*/0, *out.mutable_previous());

@@ -35,26 +35,6 @@ Result<Message> Finish(VariantRead read, Variant variant, ByteReader& in) {
              : Result<Message>(Damaged());
 }
 
-// Writes a response. An earlier release cannot decode a policy that has fields of a later level.
-template <typename Variant, std::size_t kSize>
-void WriteResponse(ArchiveWriter& writer, const Variant& response, const Numbers<kSize>& numbers,
-                   std::uint32_t reader_level) {
-  std::optional<Variant> reduced;
-  std::visit(
-      [&]<typename Message>(const Message& message) {
-        if constexpr (std::is_same_v<Message, core::NamespaceChanged> ||
-                      std::is_same_v<Message, core::NamespaceView>) {
-          core::ResetFieldsAbove(reader_level, std::get<Message>(reduced.emplace(message)).policy);
-        } else if constexpr (std::is_same_v<Message, core::NamespacesView>) {
-          for (core::NamespaceView& one : std::get<Message>(reduced.emplace(message)).namespaces) {
-            core::ResetFieldsAbove(reader_level, one.policy);
-          }
-        }
-      },
-      response);
-  WriteVariant(writer, reduced.has_value() ? *reduced : response, numbers, reader_level);
-}
-
 }  // namespace
 
 void EncodeRequest(const ForwardRequest& request, ByteWriter& out) {
@@ -75,10 +55,10 @@ void EncodeAnswer(const ForwardAnswer& answer, ByteWriter& out, std::uint32_t re
   ArchiveWriter writer(out);
   if (const auto* outcome = std::get_if<core::Outcome>(&answer); outcome != nullptr) {
     writer(Kind::kOutcome);
-    WriteResponse(writer, *outcome, core::Messages::kOutcomeNumbers, reader_level);
+    WriteVariant(writer, *outcome, core::Messages::kOutcomeNumbers, reader_level);
   } else if (const auto* view = std::get_if<core::View>(&answer); view != nullptr) {
     writer(Kind::kView);
-    WriteResponse(writer, *view, core::Messages::kViewNumbers, reader_level);
+    WriteVariant(writer, *view, core::Messages::kViewNumbers, reader_level);
   } else {
     writer(Kind::kError, std::get<Error>(answer));
   }

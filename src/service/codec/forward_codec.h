@@ -22,7 +22,7 @@ using ForwardAnswer = std::variant<core::Outcome, core::View, Error>;
 
 void EncodeRequest(const ForwardRequest& request, ByteWriter& out);
 // `reader_level` is the highest feature level that the receiver knows. It gets the answer without
-// the fields that were added later, so an earlier release sees a shared lock as simply held.
+// the fields that were added later.
 void EncodeAnswer(const ForwardAnswer& answer, ByteWriter& out,
                   std::uint32_t reader_level = core::kFeatureLevelMax);
 

@@ -180,18 +180,19 @@ TEST(ForwardCodec, WhatIsCutOffOrTooLongIsRefused) {
   }
 }
 
-TEST(ForwardCodec, AReaderOfLevelSixLosesOnlyTheLastSuccessOfALock) {
-  core::ResourceView view;
-  view.queue.emplace_back().share = core::Share{4};
-  view.last_success = core::RunView{"job", {"v1", "ann"}};
-  const ForwardAnswer answer = core::View(std::move(view));
-  for (const std::uint32_t level : {6U, 7U}) {
+TEST(ForwardCodec, AReaderOfLevelSevenLosesOnlyTheMarkOfClosedPeriods) {
+  const ForwardAnswer answer = core::View(
+      core::CentralPoolView{.pool = "p",
+                            .usage = core::KeyUsage{.closed = {{.used = 5}}, .maybe_billed = 1},
+                            .has_periods = true});
+  for (const std::uint32_t level : {7U, 8U}) {
     ByteWriter out;
     EncodeAnswer(answer, out, level);
     const ForwardAnswer decoded = DecodedAnswer(out.Take()).value();
-    const auto& seen = std::get<core::ResourceView>(std::get<core::View>(decoded));
-    EXPECT_TRUE(seen.queue.at(0).share.has_value());
-    EXPECT_EQ(seen.last_success.has_value(), level == 7);
+    const core::KeyUsage seen =
+        std::get<core::CentralPoolView>(std::get<core::View>(decoded)).usage.value();
+    EXPECT_EQ(seen.closed.size(), 1U);
+    EXPECT_EQ(seen.maybe_billed, level == 8 ? 1U : 0U);
   }
 }
 

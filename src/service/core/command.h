@@ -29,14 +29,9 @@ struct Command {
 const CommandFacts& FactsOf(const Command& command);
 // As FactsOf, but an acquire may be a "campaign".
 const char* NameOf(const Command& command);
-// The first feature level at which it may be journaled.
+// Returns the feature level that a log must have for the command, and that a peer must support to
+// decode it. All values up to kFeatureLevelMin mean the same, because every log and peer has that.
 std::uint32_t LevelOf(const Command& command);
-// Returns the highest feature level of the first release that can decode the command.
-std::uint32_t LevelToDecode(const Command& command);
-// Removes from a change of a namespace the fields that `level` lacks, if they have their defaults.
-// At that level this changes nothing, and it lets a client write back a policy that it has read.
-// It also turns the overrides of a take into plain definitions where `level` lacks them (R11).
-void OmitDefaultPolicyAbove(std::uint32_t level, Command& command);
 // As FactsOf, but some commands do only now and then.
 bool TakesSpace(const Command& command);
 // The resource that it is about, and the namespace; null: none, the whole service.

@@ -9,6 +9,7 @@
 #include "service/core/event.h"
 #include "service/core/grace.h"
 #include "service/core/limits.h"
+#include "service/core/old_rules.h"
 #include "service/core/terms.h"
 #include "service/core/timers.h"
 
@@ -24,10 +25,10 @@ struct Context {
   Applied& out;
   std::size_t due_left = 0;     // how much more may be expired, drained and forgotten in this batch
   bool grants_blocked = false;  // by a RecoverState
-  // The feature level at the start of the batch. A changed effect of a released command depends on
-  // it, so that existing logs replay as they were written.
-  std::uint32_t feature_level = 0;
+  std::uint32_t feature_level = 0;  // That at the start of the batch.
   std::size_t hand_overs_left = kHandOversPerBatchMax;
+
+  bool Follows(OldRule rule) const { return FollowsOldRule(rule, feature_level); }
 };
 
 // Whose command it is, and the namespace that it goes to, which exists; 0 if it has none.

@@ -47,7 +47,7 @@ struct CommandFacts {
   bool in_namespace = true;  // If false, Scope() says which namespace the message is about.
   bool takes_space = false;  // Such a command is refused while etcd is nearly full.
   bool engine_only = false;  // No client can send such a command.
-  // The feature level that it needs, if it was added to its part later than the part's first level.
+  // The feature level that it needs, if that is above kFeatureLevelMin and its part's first level.
   std::uint32_t first_level = 0;
 };
 
@@ -59,7 +59,7 @@ struct QueryFacts {
   // Any node responds from its own state, which may be old, and does not forward the query.
   bool local = false;
   bool nodes_only = false;  // Nodes send it to each other, and no front does.
-  // The feature level of the first release that can decode it, if that is above its part's.
+  // The feature level that a peer needs to decode it, as for a command.
   std::uint32_t first_level = 0;
 };
 

@@ -73,14 +73,18 @@ inline constexpr Duration kGrantsBlockedMax = 365 * Seconds(86'400);
 // far.
 inline constexpr std::size_t kEpochStartsKept = 64;
 
-// From this feature level on, a namespace cannot be deleted while a lock-delay runs in it, and the
-// id of a quota agent belongs to one principal. Below it only admission checks these rules.
+// From this feature level on, snapshots have the owners of quota agents' IDs.
 inline constexpr std::uint32_t kStrictRulesLevel = 5;
 
 // From this feature level on, batches may be compressed, and snapshots are incremental.
 inline constexpr std::uint32_t kCompactStorageLevel = 6;
 
+// The lowest level at which this program serves, and that which its peers must support. A log below
+// it is only replayed or followed, by the rules in old_rules.h.
+inline constexpr std::uint32_t kFeatureLevelMin = 7;
+inline constexpr const char* kOldestPeerRelease = "0.4.0";  // It introduced kFeatureLevelMin.
+
 // What this build can apply. A log that asks for more is not opened.
-inline constexpr std::uint32_t kFeatureLevelMax = 7;
+inline constexpr std::uint32_t kFeatureLevelMax = 8;
 
 }  // namespace holdfast::core

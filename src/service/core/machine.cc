@@ -191,8 +191,12 @@ FeatureLevelSet Machine::Run(Context& context, const Origin& /*from*/,
   const bool accepted = command.level >= feature_level_;
   const std::uint32_t before = feature_level_;
   feature_level_ = std::max(feature_level_, command.level);
-  if (before < kPeriodsLevel && feature_level_ >= kPeriodsLevel) {
-    parts().central_pools.StartLedgers(context.now);
+  CentralPools& pools = parts().central_pools;
+  if (FollowsOldRule(OldRule::kPoolsKeepWindows, before) &&
+      !FollowsOldRule(OldRule::kPoolsKeepWindows, feature_level_)) {
+    pools.StartLedgers(context.now, context.wall);
+  } else if (!StoresPeriodsSince(before) && StoresPeriodsSince(feature_level_)) {
+    pools.set_periods_since(command.periods_since);  // Nodes may have had different estimates.
   }
   return FeatureLevelSet{accepted, feature_level_};
 }
@@ -201,7 +205,7 @@ FeatureLevelSet Machine::Run(Context& context, const Origin& /*from*/,
 // its one block for all namespaces cannot be lifted.
 Done Machine::Run(Context& context, const Origin& from, const RecoverState& command) {
   parts().locks.Run(context, from, command);
-  if (feature_level_ >= Domains::kFirstLevel) {
+  if (!FollowsOldRule(OldRule::kRecoveryKeepsTopology, feature_level_)) {
     parts().domains.ForgetTopology(context);
   }
   return {};
@@ -252,27 +256,20 @@ bool Machine::HasBacklog() const {
   return left;
 }
 
-Status Machine::AdmitAt(std::uint32_t level, const Command& command) const {
+Status Machine::Admit(const Command& command) const {
   if (Status valid = Validate(command); !valid.ok()) {
     return valid;
   }
-  if (LevelOf(command) > level) {
-    const std::string* subject = SubjectOf(command);
-    const bool is_long = LevelOf(command) == kLongLockNamesLevel && subject != nullptr &&
-                         subject->size() > kShortLockNameBytesMax;
-    const auto* change = std::get_if<ChangeNamespace>(&command.body);
-    const auto* check = std::get_if<CheckRun>(&command.body);
-    const bool has_calendar = check != nullptr && check->HasCalendar();
-    return Error{
-        ErrorCode::kUnsupported,
-        (is_long             ? "a lock name whose escaped form has more than 255 bytes"
-         : has_calendar      ? "a calendar period"
-         : change != nullptr ? std::string("a policy with ") + LatestFieldOf(change->patch).name
-                             : NameOf(command)) +
-            " needs feature level " + std::to_string(LevelOf(command)) +
-            ", but the service is at " + std::to_string(feature_level_),
-        "level",
-        {}};
+  // This is the one gate for what the newest level adds. Nodes of the previous release follow the
+  // log until it has that level.
+  if (const std::uint32_t needed = LevelOf(command);
+      needed > std::max(feature_level_, kFeatureLevelMin)) {
+    return Error{ErrorCode::kUnsupported,
+                 std::string(NameOf(command)) + " needs feature level " + std::to_string(needed) +
+                     ", which the service reaches when its upgrade is complete; `holdfast status` "
+                     "shows what it is waiting for",
+                 "level",
+                 {}};
   }
   NamespaceId id = 0;
   if (FactsOf(command).in_namespace) {
@@ -300,6 +297,10 @@ Status Machine::AdmitAt(std::uint32_t level, const Command& command) const {
         return admitted;
       },
       command.body);
+}
+
+SetFeatureLevel Machine::PlanRise(std::uint32_t level) const {
+  return {level, StoresPeriodsSince(level) ? parts().central_pools.periods_since() : 0};
 }
 
 BeginRecovery Machine::PlanRecovery(const RecoverySettings& settings) const {

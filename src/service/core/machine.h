@@ -34,7 +34,7 @@ class Timers;
 
 class Machine {
  public:
-  // The level of a log that begins now is 1; tests begin with lower ones.
+  // Every log begins at level 1, and is replayed from there. Only tests may pass another level.
   explicit Machine(std::uint32_t feature_level = 1, BlockSharer sharer = {});
   ~Machine();
   Machine(const Machine&) = delete;
@@ -52,12 +52,12 @@ class Machine {
 
   // Whether the command may be journaled: Validate, the feature level, and what its part asks of
   // the present state, such as the policy of its namespace. kNotFound for an unknown namespace.
-  Status Admit(const Command& command) const { return AdmitAt(feature_level_, command); }
-  // The same for a command that will follow a rise of the feature level to `level`.
-  Status AdmitAt(std::uint32_t level, const Command& command) const;
+  Status Admit(const Command& command) const;
   // For a renewal or keepalive: how long it can wait until its lease is over; zero if there is
   // none. `command` is one.
   Duration TimeLeft(const Command& command) const;
+  // Returns the command that raises this state to `level`.
+  SetFeatureLevel PlanRise(std::uint32_t level) const;
   // The command that begins a recovery from this state. Each namespace is blocked for the longest
   // time for which a client could still rely on a promise that this state does not know. Slow.
   BeginRecovery PlanRecovery(const RecoverySettings& settings) const;

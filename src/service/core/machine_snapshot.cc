@@ -86,6 +86,9 @@ Result<std::unique_ptr<Machine>> Machine::Load(ByteReader& in, BlockSharer share
   if (!in.ok() || !in.AtEnd()) {
     return Error{ErrorCode::kCorrupt, "cannot decode the snapshot", {}, {}};
   }
+  if (!StoresPeriodsSince(machine->feature_level_)) {
+    machine->parts().central_pools.EstimatePeriodsSince(machine->now_, machine->wall_);
+  }
   return machine;
 }
 

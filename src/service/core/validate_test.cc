@@ -247,7 +247,6 @@ TEST(Validate, OtherCommands) {
       {"epoch with a long grace", Command{"", "", EpochStart{1, Seconds(61)}}, "failover_grace"},
       {"epoch with a negative grace", Command{"", "", EpochStart{1, Seconds(-1)}},
        "failover_grace"},
-      {"level 0", Command{"", "", SetFeatureLevel{0}}, "level"},
       {"recovery", Command{"", "", RecoverState{kTokenMax, Seconds(1)}}, "ok"},
       {"recovery beyond the tokens", Command{"", "", RecoverState{kTokenMax + 1, Seconds(1)}},
        "token_floor"},

@@ -22,8 +22,8 @@ using View = OneOf<ViewList>;
 
 QueryFacts FactsOf(const Query& query);
 const char* NameOf(const Query& query);
-// The first feature level whose builds know it.
-std::uint32_t LevelToDecode(const Query& query);
+// Returns the feature level that a peer must support to decode the query, as for a command.
+std::uint32_t LevelOf(const Query& query);
 // The resource that it is about, or the prefix of several, and the namespace; null: none, the whole
 // service.
 const std::string* SubjectOf(const Query& query);

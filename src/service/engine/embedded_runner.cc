@@ -59,10 +59,9 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
         ToMillis(recovery->Longest()) / 1000, recovery->token_floor);
   }
   watches_.StartAt(recovered->machine->index());
-  EngineOptions engine_options = options_.engine;
-  engine_options.raises_level = true;  // No other node follows this log.
   engine_ = std::make_unique<Engine>(std::move(recovered->machine), journal_->Last(),
-                                     engine_options, recovery);
+                                     options_.engine, recovery);
+  ConsiderRise();
   state_time_at_start_ = engine_->machine().now();
   state_time_ = state_time_at_start_;
   started_at_ = clock_.Now();
@@ -182,6 +181,7 @@ bool EmbeddedRunner::DriveOnce() {
   }
   const bool any = !taken_.empty();
   taken_.clear();
+  ConsiderRise();
   // A log that cannot be written is tried at each tick, not for each request.
   const bool append = TickDue() || (accepting_writes_ && engine_->WantsBatch());
   if (append && engine_->RaisesLevelNext()) {
@@ -195,6 +195,15 @@ bool EmbeddedRunner::DriveOnce() {
     fronts_.Deliver(output_);
   }
   return any || append;
+}
+
+// No other node follows this log, so only its backup is worth waiting for. An empty log needs none.
+void EmbeddedRunner::ConsiderRise() {
+  const core::Machine& machine = engine_->machine();
+  if (machine.feature_level() < core::kFeatureLevelMax &&
+      (machine.index() == 0 || StateOf(options_.upgrade_backup) != UpgradeBackup::kMissing)) {
+    engine_->RaiseLevel(core::kFeatureLevelMax);
+  }
 }
 
 bool EmbeddedRunner::TickDue() {

@@ -26,6 +26,7 @@
 #include "service/engine/engine.h"
 #include "service/engine/front.h"
 #include "service/engine/front_table.h"
+#include "service/engine/level_rise.h"
 #include "service/engine/observer.h"
 #include "service/engine/runner.h"
 #include "service/engine/shadow.h"
@@ -44,6 +45,7 @@ struct RunnerOptions {
                                  << 20U;  // a snapshot after at most so many bytes of log
   std::size_t snapshots_kept = 2;
   StateListener on_state = {};
+  UpgradeBackupSource upgrade_backup = {};
 };
 
 class EmbeddedRunner : public Runner {
@@ -69,6 +71,7 @@ class EmbeddedRunner : public Runner {
   Status Open(storage::FileSystem& files);
   void Drive();
   bool DriveOnce();
+  void ConsiderRise();
   bool TickDue();
   bool Catchup();
   void Append();

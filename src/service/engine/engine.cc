@@ -4,12 +4,12 @@
 #include <iterator>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "service/codec/batch_codec.h"
 #include "service/core/validate.h"
-#include "service/engine/level_rules.h"
 
 namespace holdfast::engine {
 namespace {
@@ -56,6 +56,18 @@ void StampCommands(core::Batch& batch, WallTime wall) {
   }
 }
 
+// Returns the feature level of a log at `level` once it has applied `batch`. A batch is stamped
+// with it, because a release checks only the stamp. It would otherwise open a log whose last batch
+// sets a level that it does not know, and go on writing by its own rules.
+std::uint32_t LevelAfter(const core::Batch& batch, std::uint32_t level) {
+  for (const core::Command& command : batch.commands) {
+    if (const auto* set = std::get_if<core::SetFeatureLevel>(&command.body)) {
+      level = std::max(level, set->level);
+    }
+  }
+  return level;
+}
+
 Error NoRegions(const Request& request) {
   const std::string* scope =
       std::visit([](const auto& any) { return core::ScopeOf(any); }, request);
@@ -80,20 +92,6 @@ Engine::Engine(std::unique_ptr<core::Machine> machine, const journal::Position& 
       recovery_(std::move(recovery)),
       admission_(options.admission) {
   timer_.StartEpoch(std::max(machine_->now(), options.log_time));
-  PlanInitialLevel();
-}
-
-// The level is set in the same batch as the first epoch, so no crash can come between the two. A
-// log that was recovered from nothing is not new, because older nodes may still belong to it.
-void Engine::PlanInitialLevel() {
-  if (machine_->index() == 0 && !recovery_.has_value()) {
-    rise_.level = options_.initial_level;
-  } else if (options_.initial_level > machine_->feature_level()) {
-    log::Info(
-        "the log stays at feature level {}, because initial_feature_level applies only to a new "
-        "log; `holdfast feature-level {}` raises it",
-        machine_->feature_level(), options_.initial_level);
-  }
 }
 
 void Engine::Accept(EngineInput&& input, EngineOutput& output) {
@@ -140,53 +138,44 @@ void Engine::Propose(FrontId front, Proposal&& proposal, EngineOutput& output) {
     ReplyError(to, known.error(), output);
     return;
   }
-  core::OmitDefaultPolicyAbove(machine_->feature_level(), command);
   if (Status admitted = machine_->Admit(command); !admitted.ok()) {
-    ProposeAboveLevel(to, std::move(command), admitted.error(), output);
-    return;
-  }
-  Enqueue(to, std::move(command), output);
-}
-
-// Queues a refused command if only the feature level is in its way and the level will rise. The
-// level cannot be lowered again, so it does not rise for a command that is refused anyway.
-void Engine::ProposeAboveLevel(const ReplyTo& to, core::Command&& command, Error refusal,
-                               EngineOutput& output) {
-  const std::uint32_t needed = core::LevelOf(command);
-  const std::uint32_t coming = std::max(machine_->feature_level(), rise_.level);
-  if (refusal.code != ErrorCode::kUnsupported || needed <= machine_->feature_level() ||
-      (needed > coming && !options_.raises_level)) {
-    return ReplyError(to, refusal, output);
-  }
-  if (const char* missing = MissingTargetOf(command, coming); missing != nullptr) {
-    refusal.message += std::string("; no ") + missing +
-                       " exists yet, and the first one raises the level of a single server";
-    return ReplyError(to, refusal, output);
-  }
-  if (const Status admitted = machine_->AdmitAt(needed, command); !admitted.ok()) {
-    return ReplyError(to, admitted.error(), output);
-  }
-  LevelRise rise{needed, command.principal, core::NameOf(command)};
-  if (Enqueue(to, std::move(command), output) && needed > coming) {
-    rise_ = std::move(rise);
+    ReplyError(to, admitted.error(), output);
+  } else if (const auto* check = std::get_if<core::SetFeatureLevel>(&command.body)) {
+    AnswerLevelCheck(to, check->level, output);
+  } else {
+    Enqueue(to, std::move(command), output);
   }
 }
 
-bool Engine::Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output) {
+// The first batch may still be on its way, but nothing is served below kFeatureLevelMin.
+void Engine::AnswerLevelCheck(const ReplyTo& to, std::uint32_t level, EngineOutput& output) {
+  const std::uint32_t reached = std::max(machine_->feature_level(), core::kFeatureLevelMin);
+  if (level > reached) {
+    ReplyError(to,
+               UnavailableError("the service is still at feature level " + std::to_string(reached) +
+                                "; `holdfast status` shows what the rise is waiting for"),
+               output);
+  } else if (to.front != 0) {
+    output.replies.emplace_back(
+        to.front, engine::Reply{to.tag, core::Outcome(core::FeatureLevelSet{true, reached}),
+                                machine_->index()});
+  }
+}
+
+void Engine::Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output) {
   const bool is_routine = has_fleet_ && core::IsRenewalLane(core::FactsOf(command).lane) &&
                           machine_->TimeLeft(command) >= kRoutineTimeLeft;
   const bool is_new_client = IsFirstOfClient(command);
   if (admission_.Add(QueuedCommand{to, std::move(command)})) {
     new_clients_ += is_new_client ? 1 : 0;
     deferrable_ += is_routine || (is_new_client && has_many_new_clients_) ? 1 : 0;
-    return true;
+    return;
   }
   ++stats_.overloaded;
   ReplyError(
       to,
       Error{ErrorCode::kOverloaded, "the server's request queue is full; nothing was done", {}, {}},
       output);
-  return false;
 }
 
 void Engine::MeasureFleet() {
@@ -240,8 +229,10 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   }
   std::vector<QueuedCommand> taken;
   if (RaisesLevelNext()) {
-    taken.push_back({{}, {rise_.principal, {}, core::SetFeatureLevel{rise_.level}}});
+    taken.push_back({{}, {{}, {}, machine_->PlanRise(wanted_level_)}});
   } else {
+    HF_CHECK(machine_->feature_level() >= core::kFeatureLevelMin,
+             "no client's command is applied by the rules of an old level");
     taken = admission_.Take(
         options_.batch_commands_max, options_.batch_bytes_max,
         [this](const core::Command& command) { return machine_->TimeLeft(command); });
@@ -304,17 +295,12 @@ void Engine::Committed() {
   recovery_.reset();
   last_ = journal::Position{batch_.index, epoch_, last_entry_hash_};
   timer_.Commit(batch_.time);
-  const bool was_below = RaisesLevelNext();
+  const std::uint32_t level_before = machine_->feature_level();
+  const bool is_new_log = machine_->index() == 0;
   machine_->Apply(batch_, applied_);
-  if (was_below && !RaisesLevelNext()) {
-    if (rise_.command == nullptr) {
-      log::Info("the new log starts at feature level {}", rise_.level);
-    } else {
-      log::Warning(
-          "a request raised the feature level to {}; releases without that level can no longer "
-          "open this data command={} principal={}",
-          rise_.level, rise_.command, rise_.principal);
-    }
+  if (machine_->feature_level() != level_before && !is_new_log) {
+    log::Info("the log has risen from feature level {} to {}, which earlier releases cannot open",
+              level_before, machine_->feature_level());
   }
   if (stats_.batches % kFleetCheckBatches == 0) {
     MeasureFleet();
@@ -380,9 +366,8 @@ void Engine::Failed(const Error& error, EngineOutput& output) {
       ReplyError(reply_to_[i], error, output);
     }
   }
-  // The queued commands would otherwise wait for the level for as long as the log is not writable.
-  if (RaisesLevelNext() && rise_.command != nullptr) {
-    rise_ = {};
+  // The queued commands would otherwise wait for the rise for as long as the log is not writable.
+  if (RaisesLevelNext()) {
     RefuseCommands(error, output);
   }
   applied_count_ = admission_.taken_in_order();
@@ -502,6 +487,7 @@ EngineStats Engine::Stats() const {
   EngineStats stats = stats_;
   stats.index = machine_->index();
   stats.epoch = epoch_;
+  stats.feature_level = machine_->feature_level();
   stats.queue_depth = admission_.size() + reads_.size();
   stats.waiting = waiting_.size();
   return stats;

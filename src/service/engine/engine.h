@@ -8,6 +8,7 @@
 //                                            -> Failed -> Accept* -> ...
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -20,6 +21,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "common/base/clock.h"
 #include "holdfast/result.h"
+#include "service/core/limits.h"
 #include "service/core/machine.h"
 #include "service/engine/admission.h"
 #include "service/engine/front.h"
@@ -42,11 +44,6 @@ struct EngineOptions {
   // fragments are not all there.
   Timestamp log_time{};
   bool regional = false;  // an interceptor handles requests about domains; else they are refused
-  // The first batch of a log that has none yet raises it to this feature level.
-  std::uint32_t initial_level = 0;
-  // Whether a command that needs a higher feature level raises it. That is safe only if no other
-  // node, which might be older, follows the log.
-  bool raises_level = false;
   // Whether batches are compressed once the feature level allows it. That pays where the log is
   // replicated and compacted, but not for a local journal, whose cost is its syncs.
   bool compresses = false;
@@ -68,6 +65,7 @@ struct EngineOutput {
 struct EngineStats {
   std::uint64_t index = 0;
   std::uint64_t epoch = 0;
+  std::uint32_t feature_level = 0;
   std::uint64_t batches = 0;
   std::uint64_t commands = 0;
   std::uint64_t reads = 0;
@@ -79,7 +77,8 @@ struct EngineStats {
 class Engine {
  public:
   // `last` is where the log stands and what `machine` has applied; the engine begins its epoch with
-  // its first batch. `recovery`, if given, is journaled in that batch too.
+  // its first batch. `recovery`, if given, is journaled in that batch too, and so is the
+  // rise of a log that is below core::kFeatureLevelMin.
   Engine(std::unique_ptr<core::Machine> machine, const journal::Position& last,
          const EngineOptions& options, std::optional<core::BeginRecovery> recovery);
 
@@ -87,13 +86,16 @@ class Engine {
   void Accept(EngineInput&& input, EngineOutput& output);
 
   // Whether a batch is worth appending before the next tick.
-  bool WantsBatch() const { return epoch_pending_ || admission_.size() > 0; }
+  bool WantsBatch() const { return epoch_pending_ || RaisesLevelNext() || admission_.size() > 0; }
   // The queued commands that can wait for a fuller batch. These are the renewals of a large fleet
   // whose leases have seconds left, and the first requests of clients that arrive in great numbers.
   std::size_t deferrable() const { return deferrable_; }
+  // Makes the next batch raise the log to `level`, unless it is there already. The caller must know
+  // that every node supports it.
+  void RaiseLevel(std::uint32_t level) { wanted_level_ = std::max(wanted_level_, level); }
   // Whether the next batch raises the feature level. It takes no queued command, because a new
   // level applies only from the batch after the one that sets it.
-  bool RaisesLevelNext() const { return rise_.level > machine_->feature_level(); }
+  bool RaisesLevelNext() const { return wanted_level_ > machine_->feature_level(); }
   // What the last Seal gave.
   const std::vector<journal::Entry>& sealed() const { return entries_; }
   // Requests for the next batch.
@@ -151,17 +153,8 @@ class Engine {
     core::Query query;
   };
 
-  // The feature level that queued commands wait for, and the first command that needed it.
-  struct LevelRise {
-    std::uint32_t level = 0;
-    std::string principal;
-    const char* command = nullptr;  // It is null for the initial level of a new log.
-  };
-
-  void PlanInitialLevel();
-  void ProposeAboveLevel(const ReplyTo& to, core::Command&& command, Error refusal,
-                         EngineOutput& output);
-  bool Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output);
+  void AnswerLevelCheck(const ReplyTo& to, std::uint32_t level, EngineOutput& output);
+  void Enqueue(const ReplyTo& to, core::Command&& command, EngineOutput& output);
   void MeasureFleet();
   void Propose(FrontId front, Proposal&& proposal, EngineOutput& output);
   void Abandon(const ReplyTo& to);
@@ -182,7 +175,7 @@ class Engine {
   std::uint64_t epoch_;
   bool epoch_pending_ = true;  // EpochStart is not in the log yet
   std::optional<core::BeginRecovery> recovery_;
-  LevelRise rise_;
+  std::uint32_t wanted_level_ = core::kFeatureLevelMin;
   std::optional<BootTime> early_stamp_;  // only of a planted bug
 
   Admission admission_;

@@ -414,120 +414,77 @@ TEST(Engine, WallClockJumpsDoNothing) {
   }
 }
 
-EngineOptions LevelOptions(std::uint32_t initial_level, bool raises_level) {
-  EngineOptions options;
-  options.initial_level = initial_level;
-  options.raises_level = raises_level;
-  return options;
+std::uint32_t StampOfLastBatch(const Engine& engine) {
+  return codec::DecodeBatch(engine.sealed().front().payload)->feature_level;
 }
 
-std::string LongName() {
-  std::string name(300, 'x');
-  return name;
-}
-
-core::Command TakeOf(std::optional<core::LimitSpec> definition) {
-  core::TakeTokens take;
-  take.lines.push_back({.pool = "auto/api", .definition = definition});
-  return {"p", "default", take};
+TEST(EngineLevel, TheFirstBatchRaisesAnOldLogAfterItsRecoveryAndBeforeAnyClient) {
+  ManualClock clock;
+  EngineOutput output;
+  Engine engine(std::make_unique<core::Machine>(), {}, {}, core::BeginRecovery{});
+  engine.Accept(
+      {EngineInput::Kind::kPropose, 1, Proposal{1, AcquireOf(std::string(300, 'x'), "a")}}, output);
+  engine.Seal(clock);
+  engine.Committed();
+  std::vector<std::string> names;
+  for (const core::Command& command : engine.last_batch().commands) {
+    names.emplace_back(core::NameOf(command));
+  }
+  EXPECT_EQ(names, (std::vector<std::string>{"epoch_start", core::BeginRecovery::kFacts.name,
+                                             "set_feature_level"}));
+  EXPECT_EQ(StampOfLastBatch(engine), core::kFeatureLevelMin);
+  engine.Answer(output);
+  EXPECT_TRUE(output.replies.empty());
+  EXPECT_EQ(engine.queued(), 1U);
 }
 
 TEST(EngineLevel, RisesInABatchOfItsOwnAndKeepsTheOrderOfCommands) {
-  Bench bench(LevelOptions(0, true));
-  const std::uint64_t first = bench.Propose(AcquireOf(LongName(), "a"));
-  const std::uint64_t second = bench.Propose(AcquireOf("short", "b"));
+  Bench bench;
+  const std::uint64_t first = bench.Propose(AcquireOf("a", "a"));
+  bench.engine->RaiseLevel(core::kFeatureLevelMax);
+  const std::uint64_t second = bench.Propose(AcquireOf("b", "b"));
   bench.Turn();
   ASSERT_EQ(bench.engine->last_batch().commands.size(), 1U);
-  EXPECT_EQ(bench.engine->last_batch().commands[0].principal, "p");
   EXPECT_TRUE(bench.output.replies.empty());
   // A release that lacks the level must refuse the log even if it ends here.
-  EXPECT_EQ(codec::DecodeBatch(bench.engine->sealed().front().payload)->feature_level, 5U);
+  EXPECT_EQ(StampOfLastBatch(*bench.engine), core::kFeatureLevelMax);
   bench.Turn();
   EXPECT_EQ(bench.Outcome<core::Granted>(first).token, 1U);
   EXPECT_EQ(bench.Outcome<core::Granted>(second).token, 2U);
   bench.Restart();
-  EXPECT_EQ(bench.engine->machine().feature_level(), 5U);
+  EXPECT_EQ(bench.engine->machine().feature_level(), core::kFeatureLevelMax);
 }
 
-TEST(EngineLevel, RisesOnlyAsFarAsACommandNeeds) {
-  Bench bench(LevelOptions(0, true));
-  core::AllotToken allot;
-  allot.resource = "a";
-  const core::LimitSpec limit{.tokens = 1000, .period = 1, .burst = 1000};
-  for (const auto& [command, level] : {std::pair{AcquireOf("short", "a"), 1U},
-                                       {core::Command{"p", "default", allot}, 3U},
-                                       {TakeOf(limit), 5U}}) {
-    const std::uint64_t tag = bench.Propose(command);
-    bench.Turn();
-    bench.Turn();
-    EXPECT_TRUE(std::holds_alternative<core::Outcome>(bench.ReplyTo(tag).value().answer));
-    EXPECT_EQ(bench.engine->machine().feature_level(), level);
-  }
-}
-
-TEST(EngineLevel, StaysForACommandThatWouldFailAnyway) {
-  Bench bench(LevelOptions(0, true));
-  core::Command elsewhere = AcquireOf(LongName(), "a");
-  elsewhere.name_space = "missing";
-  core::Release release;
-  release.resource = LongName();
-  release.lease_id = Hash128("lease");
-  for (const auto& [command, code] :
-       {std::pair{elsewhere, ErrorCode::kNotFound},
-        {AcquireOf(LongName(), "b", Seconds(80'000)), ErrorCode::kInvalidArgument},
-        {core::Command{"p", "default", release}, ErrorCode::kUnsupported},
-        {TakeOf(std::nullopt), ErrorCode::kUnsupported}}) {
-    EXPECT_EQ(std::get<Error>(bench.ReplyTo(bench.Propose(command)).value().answer).code, code);
-  }
-  bench.Turn();
-  EXPECT_EQ(bench.engine->machine().feature_level(), 1U);
-}
-
-TEST(EngineLevel, DoesNotRiseInACluster) {
+TEST(EngineLevel, AClientOnlyLearnsWhetherALevelHasBeenReached) {
   Bench bench;
-  const std::uint64_t tag = bench.Propose(AcquireOf(LongName(), "a"));
-  EXPECT_EQ(std::get<Error>(bench.ReplyTo(tag).value().answer).field, "level");
-  EXPECT_FALSE(bench.engine->RaisesLevelNext());
+  const auto ask = [&bench](std::uint32_t level) {
+    return bench.Propose({"p", "", core::SetFeatureLevel{level}});
+  };
+  const auto error_of = [&bench](std::uint64_t tag) {
+    return std::get<Error>(bench.ReplyTo(tag).value().answer).code;
+  };
+  for (const std::uint32_t level : {0U, 5U, core::kFeatureLevelMin}) {
+    const auto shown = bench.Outcome<core::FeatureLevelSet>(ask(level));
+    EXPECT_TRUE(shown.accepted);
+    EXPECT_EQ(shown.level, core::kFeatureLevelMin);
+  }
+  EXPECT_EQ(error_of(ask(core::kFeatureLevelMax)), ErrorCode::kUnavailable);
+  EXPECT_EQ(error_of(ask(core::kFeatureLevelMax + 1)), ErrorCode::kUnsupported);
+  EXPECT_FALSE(bench.engine->WantsBatch());
+  bench.engine->RaiseLevel(core::kFeatureLevelMax);
+  bench.Turn();
+  EXPECT_TRUE(bench.Outcome<core::FeatureLevelSet>(ask(core::kFeatureLevelMax)).accepted);
 }
 
-TEST(EngineLevel, ARiseThatCannotBeWrittenFailsTheCommandsThatWaitForIt) {
-  Bench bench(LevelOptions(0, true));
-  const std::uint64_t tag = bench.Propose(AcquireOf(LongName(), "a"));
+TEST(EngineLevel, ARiseThatCannotBeWrittenFailsTheCommandsBehindItAndIsRepeated) {
+  Bench bench;
+  bench.engine->RaiseLevel(core::kFeatureLevelMax);
+  const std::uint64_t tag = bench.Propose(AcquireOf("a", "a"));
   bench.engine->Seal(bench.clock);
   bench.engine->Failed({ErrorCode::kUnavailable, "the disk is full", {}, {}}, bench.output);
   EXPECT_EQ(std::get<Error>(bench.ReplyTo(tag).value().answer).code, ErrorCode::kUnavailable);
   bench.Turn();
-  EXPECT_EQ(bench.engine->machine().feature_level(), 1U);
-}
-
-TEST(EngineLevel, ANewLogGetsItsLevelWithItsFirstEntry) {
-  ManualClock clock;
-  EngineOutput output;
-  Engine engine(std::make_unique<core::Machine>(), {}, LevelOptions(5, false), std::nullopt);
-  engine.Accept({EngineInput::Kind::kPropose, 1, Proposal{1, AcquireOf(LongName(), "a")}}, output);
-  engine.Seal(clock);
-  engine.Failed({ErrorCode::kUnavailable, "not written", {}, {}}, output);
-  ASSERT_EQ(engine.Seal(clock).size(), 1U);
-  engine.Committed();
-  engine.Answer(output);
-  EXPECT_EQ(engine.machine().index(), 1U);
-  EXPECT_EQ(engine.machine().feature_level(), 5U);
-  engine.Seal(clock);
-  engine.Committed();
-  engine.Answer(output);
-  ASSERT_EQ(output.replies.size(), 1U);
-  EXPECT_TRUE(core::Succeeded(std::get<core::Outcome>(output.replies[0].second.answer)));
-}
-
-TEST(EngineLevel, TheInitialLevelChangesNeitherAnExistingLogNorARecoveredOne) {
-  Bench bench;
-  EngineOutput output;
-  const Engine existing(bench.engine->Resign(output), bench.journal.Last(), LevelOptions(5, false),
-                        std::nullopt);
-  EXPECT_FALSE(existing.RaisesLevelNext());
-  const Engine recovered(std::make_unique<core::Machine>(), {}, LevelOptions(5, false),
-                         core::BeginRecovery{});
-  EXPECT_FALSE(recovered.RaisesLevelNext());
+  EXPECT_EQ(bench.engine->machine().feature_level(), core::kFeatureLevelMax);
 }
 
 }  // namespace

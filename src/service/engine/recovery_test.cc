@@ -142,11 +142,6 @@ TEST(WriteSnapshot, LeavesNothingOnAFullDisk) {
 
 TEST(SnapshotInterval, GrowsWithTheStateUpToTheSetting) {
   constexpr std::uint64_t kMiB = std::uint64_t{1} << 20U;
-  EXPECT_EQ(FullSnapshotInterval(256 * kMiB, {.payload_bytes = 0}), 32 * kMiB);
-  EXPECT_EQ(FullSnapshotInterval(256 * kMiB, {.payload_bytes = 400 * kMiB}), 100 * kMiB);
-  EXPECT_EQ(FullSnapshotInterval(256 * kMiB, {.payload_bytes = 4000 * kMiB}), 256 * kMiB);
-  EXPECT_EQ(FullSnapshotInterval(kMiB, {.payload_bytes = 400 * kMiB}), kMiB);
-  EXPECT_EQ(FullSnapshotInterval(8192 * kMiB, {.payload_bytes = 0}), 1024 * kMiB);
   const auto incremental = [](std::uint64_t limit, std::uint64_t payload, std::uint64_t extents) {
     return IncrementalSnapshotInterval(
                limit * kMiB, {.payload_bytes = payload * kMiB, .extent_bytes = extents * kMiB}) /

@@ -152,10 +152,8 @@ void Shadow::Scrub() {
 }
 
 bool Shadow::IsSnapshotDue() const {
-  const auto interval = machine_->feature_level() >= core::kCompactStorageLevel
-                            ? IncrementalSnapshotInterval
-                            : FullSnapshotInterval;
-  return bytes_since_snapshot_ >= interval(options_.snapshot_bytes, last_snapshot_);
+  return bytes_since_snapshot_ >=
+         IncrementalSnapshotInterval(options_.snapshot_bytes, last_snapshot_);
 }
 
 Status Shadow::Snapshot() {

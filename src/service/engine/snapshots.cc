@@ -50,10 +50,6 @@ Result<journal::SnapshotHeader> TryToWriteSnapshot(journal::SnapshotStore& store
 
 }  // namespace
 
-std::uint64_t FullSnapshotInterval(std::uint64_t limit, const journal::SnapshotHeader& last) {
-  return std::min(limit, std::max({32 * kMebibyte, limit / 8, last.payload_bytes / 4}));
-}
-
 std::uint64_t IncrementalSnapshotInterval(std::uint64_t limit,
                                           const journal::SnapshotHeader& last) {
   const std::uint64_t work = (last.payload_bytes - last.extent_bytes) / 2 + last.extent_bytes / 64;

@@ -10,14 +10,9 @@
 
 namespace holdfast::engine {
 
-// Both return after how many bytes of log the next snapshot is due, which is at most `limit`.
-//
-// A snapshot that writes the whole state is due after a quarter of the size of the last one, but at
-// least 32 MiB and an eighth of `limit`. Replaying those bytes takes no longer than loading it.
-std::uint64_t FullSnapshotInterval(std::uint64_t limit, const journal::SnapshotHeader& last);
-// An incremental snapshot is due after half of what the last one had outside of its extents, plus a
-// sixty-fourth of its extents, which it only has to look at. That is at least 8 MiB and a
-// thirty-second of `limit`.
+// Returns after how many bytes of log the next snapshot is due, which is at most `limit`. That is
+// half of what the last one had outside of its extents, plus a sixty-fourth of its extents, which
+// it only has to look at, but at least 8 MiB and a thirty-second of `limit`.
 std::uint64_t IncrementalSnapshotInterval(std::uint64_t limit, const journal::SnapshotHeader& last);
 
 struct SnapshotOptions {

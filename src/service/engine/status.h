@@ -10,6 +10,16 @@
 #include "common/base/id.h"
 #include "common/base/time.h"
 
+namespace holdfast::engine {
+
+// A node's backup before the rise to the newest feature level. The previous release can restore it.
+enum class UpgradeBackup : std::uint8_t { kNotConfigured, kMissing, kTaken };
+constexpr bool EnumInRange(UpgradeBackup state) {
+  return state <= UpgradeBackup::kTaken;
+}
+
+}  // namespace holdfast::engine
+
 namespace holdfast::journal::etcd {
 
 // The health of one etcd endpoint at the time of a check.
@@ -80,10 +90,11 @@ struct NodeRecord {
   std::uint64_t state_trace = 0;
   std::vector<DamagedMember> damaged_members;  // This node or another one has found them.
   std::uint64_t damaged_snapshots = 0;         // How many it has recently found on its own disk.
-  // The digest of the identities in its configuration file. It is zero up to release 0.3.0.
+  // The digest of the identities in its configuration file.
   Id128 file_identities{};
   std::uint64_t identities_revision = 0;  // That of the identities in its log.
   std::vector<MachineAlarm> alarms;       // Every node shows them, since clients reach any one.
+  engine::UpgradeBackup upgrade_backup = engine::UpgradeBackup::kNotConfigured;
 
   // Whether its snapshot and a log that begins with this entry give the whole state (I15).
   bool IsWholeCopy(std::uint64_t first_index) const { return snapshot_index + 1 >= first_index; }
@@ -140,6 +151,7 @@ struct MemberStatus {
   std::string leader_client_address;
   std::uint64_t epoch = 0;
   std::uint64_t index = 0;
+  std::uint32_t feature_level = 0;
   double phi = 0;  // How strongly a standby suspects that the leader has failed.
   std::uint64_t first_index = 0;
   std::uint64_t snapshot_index = 0;

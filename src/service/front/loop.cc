@@ -389,7 +389,7 @@ Routing Loop::RoutingOf(const engine::Reply& reply, std::string_view verb) {
   if (reply.home != nullptr) {
     routing.emplace_back("Holdfast-Home", reply.home->domain + "@" + reply.home->region);
   }
-  // Clients up to 0.3.0 follow this name at once. After a failover, every holder of a lock, a
+  // A client may follow this name at once. After a failover, every holder of a lock, a
   // session or a quota would then connect a second time.
   const bool is_renewal = verb == "Renew" || verb == "KeepAlive";
   if (std::string leader = is_renewal ? "" : runner_.LeaderForClients(); !leader.empty()) {

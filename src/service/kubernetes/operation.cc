@@ -15,7 +15,6 @@ namespace {
 
 constexpr std::size_t kListBytesMax = std::size_t{16} << 20U;
 constexpr int kPatchAttemptsMax = 8;
-constexpr std::uint32_t kLeaseLevel = core::KubernetesMessages::kFirstLevel;
 
 }  // namespace
 
@@ -43,7 +42,7 @@ engine::Request Operation::Begin() const {
 
 Operation::Step Operation::OnReply(const engine::Reply& reply, WallTime now) {
   if (const auto* error = std::get_if<Error>(&reply.answer)) {
-    return OnError(*error, reply.home.get());
+    return OnError(*error);
   }
   if (const auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
     return OnOutcome(*outcome, now);
@@ -63,18 +62,7 @@ Operation::Step Operation::OnNamespace(const core::View& view) {
   return NamespaceResponse(request_.scope.name_space);
 }
 
-Operation::Step Operation::OnError(const Error& error, const engine::Home* home) {
-  if (error.code == ErrorCode::kUnsupported && error.field == "level" && request_.command) {
-    const bool is_first = !std::exchange(level_was_too_low_, true);
-    if (is_first && deletion() != nullptr) {
-      // Below the level there are no objects, but the name may be that of a native lock.
-      return core::Query(core::ReadLeases{request_.scope});
-    }
-    return ErrorResponse(UnsupportedError(
-        fmt::format("Kubernetes Leases need feature level {0}; when all nodes run this release, "
-                    "run `holdfast feature-level {0}`{1}",
-                    kLeaseLevel, home != nullptr ? " in region " + home->region : "")));
-  }
+Operation::Step Operation::OnError(const Error& error) {
   if (error.code == ErrorCode::kNotFound) {
     return deletion() != nullptr ? LeaseNotFound(request_.scope.name)
                                  : NamespaceNotFound(request_.scope.name_space);

@@ -22,7 +22,7 @@ class Operation {
   Step OnReply(const engine::Reply& reply, WallTime now);
 
  private:
-  Step OnError(const Error& error, const engine::Home* home);
+  Step OnError(const Error& error);
   Step OnNamespace(const core::View& view);
   Step OnOutcome(const core::Outcome& outcome, WallTime now);
   Step OnRefusal(const core::LeaseChanged& refusal, WallTime now);
@@ -34,7 +34,6 @@ class Operation {
 
   ApiRequest request_;
   const std::string principal_;
-  bool level_was_too_low_ = false;  // The operation reacts to that error only once.
   int patch_attempts_ = 0;
   bool patch_names_version_ = false;  // Its write expects something other than what was read.
   std::string items_;                 // The JSON of the objects that a list has found so far.

@@ -19,12 +19,11 @@ int StatusAfterErrors(const http::HttpRequest& request, const Error& error) {
   return 0;
 }
 
-// A leader of an older release refuses the queries as well as the commands.
-TEST(OperationTest, EndsIfEveryStepNeedsAHigherLevel) {
-  const Error too_low{ErrorCode::kUnsupported, "the leader is older", "level", {}};
+TEST(OperationTest, EndsIfEveryStepIsUnsupported) {
+  const Error too_old{ErrorCode::kUnsupported, "region eu is older", {}, {}};
   for (const http::HttpRequest& request :
        {SampleRequests()[0], SampleRequests()[2], SampleRequests()[3]}) {
-    EXPECT_EQ(StatusAfterErrors(request, too_low), 503) << request.method;
+    EXPECT_EQ(StatusAfterErrors(request, too_old), 503) << request.method;
   }
 }
 

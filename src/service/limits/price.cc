@@ -28,16 +28,6 @@ Reason ReasonOf(core::TakeVerdict verdict) {
   return kReasons.at(static_cast<std::size_t>(verdict));
 }
 
-// A server of release 0.2.0 does not report the usage, which is then what the bucket lacks.
-MilliTokens UsedOf(const core::TakeResult& result) {
-  const bool has_balance =
-      result.verdict == core::TakeVerdict::kOk || result.verdict == core::TakeVerdict::kEmpty;
-  const MilliTokens capacity = result.spec.Capacity();
-  return result.used > 0 || !has_balance
-             ? result.used
-             : capacity - std::min(result.remaining, capacity) + result.debt;
-}
-
 Error CostError() {
   return InvalidArgument("cost", "0 to 1000000000000 tokens",
                          "the cost is not a valid number of tokens");
@@ -178,7 +168,7 @@ Decision ToDecision(const core::TakeResult& result, Mode mode) {
           .reset_after = result.reset_after,
           .limit = result.spec,
           .turn_after = result.turn_after,
-          .used = UsedOf(result),
+          .used = result.used,
           .window = result.window,
           .capped = result.capped};
 }

@@ -125,8 +125,8 @@ std::int64_t RetryAfterSeconds(Duration retry_after, double jitter);
 // Decides requests in any mode. The agent implements it, and tests of fronts fake it.
 class Limiter {
  public:
-  // Receives one decision for each price. An error concerns the whole request, such as a feature
-  // level of the service that is too low.
+  // Receives one decision for each price. An error concerns the whole request, such as a
+  // namespace that the caller may not use.
   using Callback = std::function<void(Result<std::vector<Decision>>)>;
 
   virtual ~Limiter() = default;

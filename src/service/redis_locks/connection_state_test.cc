@@ -39,7 +39,10 @@ std::string TextOf(const Value& value) {  // NOLINT(misc-no-recursion)
 
 class RedisLocks : public ::testing::Test {
  public:
-  RedisLocks() { log::SetLevel(log::Level::kNone); }
+  RedisLocks() {
+    log::SetLevel(log::Level::kNone);
+    ApplyNative(core::SetFeatureLevel{core::kFeatureLevelMax});
+  }
   ~RedisLocks() override {
     EXPECT_EQ(checked.violation().substr(0, 2), expected_violation) << checked.violation();
   }
@@ -63,22 +66,11 @@ class RedisLocks : public ::testing::Test {
 
   engine::Reply Serve(engine::Request request) {
     if (const auto* query = std::get_if<core::Query>(&request)) {
-      if (const auto* read = std::get_if<core::ReadKeys>(query);
-          read != nullptr && rejects_long_names &&
-          std::any_of(read->resources.begin(), read->resources.end(), [](const std::string& name) {
-            return name.size() > kShortLockNameBytesMax;
-          })) {
-        return {0, InvalidArgument("resource", "at most 255 bytes", "resource is too long")};
-      }
       return {0, checked.machine().Answer(*query, checked.machine().now())};
     }
     auto& command = std::get<core::Command>(request);
-    const std::uint32_t level = core::LevelOf(command);
-    if (const Status admitted = checked.machine().AdmitAt(level, command); !admitted.ok()) {
+    if (const Status admitted = checked.machine().Admit(command); !admitted.ok()) {
       return {0, admitted.error()};
-    }
-    if (level > checked.machine().feature_level()) {
-      ApplyNative(core::SetFeatureLevel{level});  // The engine of a single server does this.
     }
     if (auto* change = std::get_if<core::ChangeKeys>(&command.body)) {
       std::exchange(before_next_change, [] {})();
@@ -122,33 +114,26 @@ class RedisLocks : public ::testing::Test {
   // This runs once, between a read and the next change.
   std::function<void()> before_next_change = [] {};
   int lost_replies = 0;
-  bool rejects_long_names = false;  // Servers of earlier releases do.
   std::string expected_violation;
   Refusal refusal = Refusal::kNone;  // This is that of the last job.
   std::vector<core::Event> messages;
 };
 
-TEST_F(RedisLocks, OnlyAKeyWithALongNameRaisesTheLevelToFive) {
+TEST_F(RedisLocks, AKeyCanHaveALongName) {
   ASSERT_EQ(Lock(std::string(85, 'A')), "OK");
-  EXPECT_EQ(checked.machine().feature_level(), 3U);
   ASSERT_EQ(Lock(std::string(1024, 'A')), "OK");
-  EXPECT_EQ(checked.machine().feature_level(), 5U);
   EXPECT_EQ(Execute({"GET", std::string(1024, 'A') + "#v"}), "2");
 }
 
 // KEY#VALUE is first looked up as a key of its own, and that key has a long name.
-TEST_F(RedisLocks, TheTokenOfALockWithALongValueNeedsNoHigherLevel) {
+TEST_F(RedisLocks, TheTokenOfALockWithALongValueCanBeRead) {
   const std::string value(100, 'V');
   const std::string script =
       "local token = redis.call('get', KEYS[1] .. '#' .. ARGV[1]) "
       "redis.call('del', KEYS[1]) return token";
-  for (const bool is_old_server : {false, true}) {
-    rejects_long_names = is_old_server;
-    ASSERT_EQ(Lock("a", value), "OK");
-    EXPECT_EQ(Execute({"EVAL", script, "1", "a", value}), is_old_server ? "2" : "1");
-    EXPECT_EQ(Execute({"EXISTS", "a"}), "0");
-    EXPECT_EQ(checked.machine().feature_level(), 3U);
-  }
+  ASSERT_EQ(Lock("a", value), "OK");
+  EXPECT_EQ(Execute({"EVAL", script, "1", "a", value}), "1");
+  EXPECT_EQ(Execute({"EXISTS", "a"}), "0");
 }
 
 TEST_F(RedisLocks, AKeyExpiresWithoutLockDelayAndARefusalIsNotJournaled) {
@@ -347,7 +332,6 @@ class RedisCommands : public RedisLocks {
     return admitted;
   }
   void AllowEndlessLocks() {
-    ApplyNative(core::SetFeatureLevel{5});
     core::PolicyPatch patch;
     patch.redis_endless_locks = true;
     ASSERT_TRUE(SetPolicy(patch).ok());
@@ -355,22 +339,18 @@ class RedisCommands : public RedisLocks {
   core::BeginRecovery PlanRecovery() const { return checked.machine().PlanRecovery({}); }
 };
 
-TEST_F(RedisCommands, OnlyAGrantedExpiryAboveADayRaisesTheLevelToFive) {
+TEST_F(RedisCommands, AnExpiryIsAtMostAWeekByDefault) {
   EXPECT_EQ(Execute({"SET", "day", "v", "NX", "EX", "86400"}), "OK");
   EXPECT_THAT(Execute({"SET", "k", "v", "NX", "EX", "604801"}), HasSubstr("redis_ttl_max"));
   EXPECT_EQ(refusal, Refusal::kExpiry);
-  EXPECT_EQ(checked.machine().feature_level(), 3U);
   EXPECT_EQ(Execute({"SET", "k", "v", "NX", "EX", "604800"}), "OK");
-  EXPECT_EQ(checked.machine().feature_level(), 5U);
   EXPECT_THAT(Execute({"EXPIRE", "k", "604801"}), HasSubstr("redis_ttl_max"));
   EXPECT_EQ(refusal, Refusal::kExpiry);
 }
 
-TEST_F(RedisCommands, ThePolicyNeedsLevelFiveAndSurvivesASnapshot) {
+TEST_F(RedisCommands, ThePolicySurvivesASnapshot) {
   core::PolicyPatch patch;
   patch.redis_ttl_max = Seconds(60);
-  EXPECT_EQ(SetPolicy(patch).error().code, ErrorCode::kUnsupported);
-  ApplyNative(core::SetFeatureLevel{5});
   ASSERT_TRUE(SetPolicy(patch).ok());
   checked.ReplaceBySnapshot();
   EXPECT_THAT(Execute({"SET", "k", "v", "NX", "EX", "61"}), HasSubstr("redis_ttl_max"));
@@ -534,7 +514,6 @@ TEST_F(RedisCommands, AScriptCannotStoreOrComputeWithItsToken) {
 }
 
 TEST_F(RedisCommands, APausedClientGetsNoTokenAboveThatOfItsSuccessor) {
-  ApplyNative(core::SetFeatureLevel{5});
   Lock("k");
   before_next_change = [&] {
     Apply({}, Seconds(1));
@@ -579,7 +558,6 @@ TEST_F(RedisCommands, IncrAndPublishWaitForTheCommandsBeforeThem) {
 }
 
 TEST_F(RedisCommands, AMessageIsPublishedOnceAndOnlyWithItsChange) {
-  ApplyNative(core::SetFeatureLevel{5});
   Lock("k");
   before_next_change = [&] { Execute({"SET", "k", "next", "XX"}); };
   EXPECT_EQ(Execute({"EVAL", kReleaseAndPublish, "1", "k", "v"}, "there"), "0");
@@ -596,7 +574,6 @@ TEST_F(RedisCommands, AMessageIsPublishedOnceAndOnlyWithItsChange) {
 #ifdef HOLDFAST_PLANTED_BUGS
 TEST_F(RedisCommands, TheCheckerSeesAMessageAboutAReleaseThatDidNotHappen) {
   const PlantBug bug(Bug::kOutdatedChangePublishes);
-  ApplyNative(core::SetFeatureLevel{5});
   Lock("k");
   before_next_change = [&] { Execute({"SET", "k", "next", "XX"}); };
   Execute({"EVAL", kReleaseAndPublish, "1", "k", "v"}, "there");
@@ -611,7 +588,6 @@ TEST_F(RedisCommands, ASortedSetIsOneExclusiveLock) {
   EXPECT_EQ(Execute({"TYPE", "k"}), "zset");
   EXPECT_EQ(Execute({"GET", "k#mine"}), "1");
   EXPECT_EQ(Execute({"PTTL", "k"}), "5000");
-  EXPECT_EQ(checked.machine().feature_level(), 3U);
   const auto call = [&](const std::string& arguments) {
     return Execute({"EVAL", "return redis.call(" + arguments + ")", "0"}, "there");
   };

@@ -38,10 +38,6 @@ Refusal RefusalOf(const Error& error) {
   return Refusal::kUnavailable;
 }
 
-bool IsAboveDefaultLimit(const core::KeyStep& step) {
-  return step.ttl > core::Policy{}.redis_ttl_max;
-}
-
 const char* RedisErrorCode(ErrorCode code) {
   return code == ErrorCode::kUnavailable || code == ErrorCode::kUnknownOutcome ? "LOADING"
          : code == ErrorCode::kOverloaded                                      ? "TRYAGAIN"
@@ -311,13 +307,6 @@ JobExecutor::Next JobExecutor::OnOutcome(const core::Outcome& outcome) {
   return job_.type == Job::Type::kWalk ? StartRequest(RequestType::kWalk) : Evaluate();
 }
 
-std::uint32_t JobExecutor::RequiredLevel() const {
-  if (job_.type == Job::Type::kWalk) {
-    return core::kKeyExtensionsLevel;
-  }
-  return core::LevelOf(core::Command{{}, {}, core::ChangeKeys{working_set_.BuildSteps(), {}, {}}});
-}
-
 JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
   const bool unknown = error.code == ErrorCode::kUnknownOutcome;
   const bool changes = request_type_ == RequestType::kChangeKeys ||
@@ -333,10 +322,6 @@ JobExecutor::Next JobExecutor::OnError(const Error& error, BootTime now) {
     request_type_ =
         request_type_ == RequestType::kCreateNamespace ? RequestType::kChangeKeys : request_type_;
     return now - *failing_since_ < kRetryTimeout ? Next::kRetryAfterDelay : Fail(error);
-  }
-  if (request_type_ == RequestType::kReadKeys && error.code == ErrorCode::kInvalidArgument &&
-      working_set_.AssumeLongKeysAbsent()) {
-    return StartRequest(RequestType::kReadKeys);
   }
   if (request_type_ == RequestType::kChangeKeys && error.code == ErrorCode::kNotFound &&
       !tried_namespace_) {
@@ -359,38 +344,9 @@ JobExecutor::Next JobExecutor::Fail(const Error& error) {
         "UNKNOWNOUTCOME the leader was lost: the command may or may not have taken effect",
         Refusal::kUnavailable));
   }
-  if (error.code == ErrorCode::kUnsupported) {
-    return Finish(ExplainFeatureLevel());
-  }
   return Finish(Value::Error(fmt::format("{} {}{}{}", RedisErrorCode(error.code), error.message,
                                          error.limit.empty() ? "" : "; limit: ", error.limit),
                              RefusalOf(error)));
-}
-
-Value JobExecutor::ExplainFeatureLevel() const {
-  const std::vector<core::KeyStep> steps = working_set_.BuildSteps();
-  if (std::any_of(steps.begin(), steps.end(), IsAboveDefaultLimit)) {
-    return Value::Error(
-        "ERR invalid expire time: a lock needs an expiry no longer than the namespace's "
-        "redis_ttl_max, which is 7 days below feature level 5",
-        Refusal::kExpiry);
-  }
-  const std::uint32_t level = RequiredLevel();
-  const auto any_step = [&](const auto& is) { return std::any_of(steps.begin(), steps.end(), is); };
-  const char* what = "Redis locks with long keys";
-  if (level == core::KeyMessages::kFirstLevel) {
-    what = "Redis locks";
-  } else if (job_.type == Job::Type::kWalk) {
-    what = "SCAN, KEYS, DBSIZE and FLUSHDB";
-  } else if (any_step([](const core::KeyStep& step) { return !step.IsAboutKey(); })) {
-    what = "INCR and PUBLISH";
-  } else if (any_step([](const core::KeyStep& step) { return step.ttl > core::kKeyTtlDefault; })) {
-    what = "Redis locks of more than 24 hours";
-  }
-  return Value::Error(fmt::format("ERR {0} need feature level {1}; when all nodes run this "
-                                  "release, run `holdfast feature-level {1}`",
-                                  what, level),
-                      Refusal::kFeatureLevel);
 }
 
 }  // namespace holdfast::redis_locks

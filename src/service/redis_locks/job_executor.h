@@ -158,10 +158,7 @@ class JobExecutor {
   Value RunJob(std::int64_t token);
   Next ProposeChanges();
   Next OnPage(const engine::Reply& response);
-  Value ExplainFeatureLevel() const;
   Next OnOutcome(const core::Outcome& outcome);
-  // Returns the feature level that the changes of the last run need.
-  std::uint32_t RequiredLevel() const;
   Next OnError(const Error& error, BootTime now);
   Next StartRequest(RequestType type);
   Next Finish(Value value);

@@ -23,7 +23,6 @@ enum class Refusal : std::uint8_t {
   kGrantsBlocked,
   kFencingRequired,
   kDenied,
-  kFeatureLevel,
   kUnavailable,
   kScriptError,
   kUnknownCommand,
@@ -35,8 +34,7 @@ enum class Refusal : std::uint8_t {
 inline constexpr auto kRefusalNames = std::to_array<std::string_view>(
     {"", "other_address", "other_identity", "native_lock", "not_extendable", "lock_lost", "expiry",
      "key_or_value", "unconditional_write", "limit", "grants_blocked", "fencing_required", "denied",
-     "feature_level", "unavailable", "script_error", "unknown_command", "invalid_command",
-     "messages_lost"});
+     "unavailable", "script_error", "unknown_command", "invalid_command", "messages_lost"});
 static_assert(kRefusalNames.size() == static_cast<std::size_t>(Refusal::kMessagesLost) + 1);
 
 // Describes one refusal. All texts may come from the client.

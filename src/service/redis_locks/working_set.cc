@@ -246,24 +246,11 @@ void WorkingSet::BeginRun() {
   }
 }
 
-bool WorkingSet::IsAssumedAbsent(const Entry& entry) const {
-  return long_keys_are_absent_ && entry.resource.size() > kShortLockNameBytesMax;
-}
-
-bool WorkingSet::AssumeLongKeysAbsent() {
-  return !std::exchange(long_keys_are_absent_, true) &&
-         std::any_of(entries_.begin(), entries_.end(),
-                     [this](const Entry& entry) { return IsAssumedAbsent(entry); });
-}
-
 std::vector<std::string> WorkingSet::Resources() const {
   std::vector<std::string> resources;
   resources.reserve(entries_.size());
   for (const Entry& entry : entries_) {
-    // No lock name contains a '#'. The beginning is kept, because rights are checked by prefix.
-    resources.push_back(IsAssumedAbsent(entry)
-                            ? entry.resource.substr(0, kShortLockNameBytesMax - 1) + '#'
-                            : entry.resource);
+    resources.push_back(entry.resource);
   }
   return resources;
 }
@@ -280,9 +267,6 @@ std::vector<core::KeyStep> WorkingSet::BuildSteps() const {
   for (Key key = 0; key < entries_.size() && !changes_.empty(); ++key) {
     const core::KeyState& state = entries_[key].state;
     const Change* change = LastChange(key);
-    if (change == nullptr && IsAssumedAbsent(entries_[key])) {
-      continue;
-    }
     core::KeyStep& step = steps.emplace_back(core::KeyStep{entries_[key].resource, state.version});
     const bool held = state.status != KeyStatus::kFree;
     if (change == nullptr || !change->value.has_value()) {

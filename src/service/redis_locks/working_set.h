@@ -90,10 +90,6 @@ class WorkingSet {
   // lock appears to belong to another client, so that the library's script fails in its usual way.
   bool needs_rerun() const { return needs_rerun_; }
   bool needs_fresh_read() const { return needs_fresh_read_; }
-  // Treats keys with long lock names as absent without asking for them. A server of a release
-  // without such names rejects a read of one, and KEY#VALUE can be one although KEY is short.
-  // Returns false if this changes nothing.
-  bool AssumeLongKeysAbsent();
   // Returns the lock names of all keys in the set.
   std::vector<std::string> Resources() const;
   // Stores the states that were read, in the order of Resources(). Missing ones are free.
@@ -130,7 +126,6 @@ class WorkingSet {
   const Change* LastChange(Key key) const;
   // Notes a refusal if the answer is no.
   bool MayChange(Key key);
-  bool IsAssumedAbsent(const Entry& entry) const;
 
   ClientIdentity client_;
   std::vector<Entry> entries_;
@@ -138,7 +133,6 @@ class WorkingSet {
   std::vector<Change> changes_;
   RefusalNote refusal_;
   bool has_too_many_keys_ = false;
-  bool long_keys_are_absent_ = false;
   bool needs_rerun_ = false;
   bool needs_fresh_read_ = false;
 };

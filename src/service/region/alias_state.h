@@ -3,9 +3,9 @@
 //
 // A log that is new, or was restored from a backup, may lack aliases and may have stale ones. Every
 // node must be able to tell this from the log alone, because a new leader has to serve local names
-// without the global tier. Regions run at feature level 4, whose state has no field for it. Until
+// without the global tier. The state has no field for it. Until
 // the aliases are settled, the leader therefore logs the tier's response with a negative revision,
-// which no etcd has. Older releases take that for an old response. This code is pure.
+// which no etcd has. This code is pure.
 #pragma once
 
 #include <cstdint>

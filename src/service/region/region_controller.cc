@@ -47,13 +47,13 @@ bool RegionController::Advance(BootTime now) {
   const bool has_admin_changes = !admin_queue_.empty() && !txn.empty();
   alarms_.Update(ListAlarms(now), local_.machine().wall(), membership_.last_error());
   // A new log grants nothing until the tier has said which names are aliases, so the first read
-  // must not wait for the feature level.
+  // must not wait for a commit.
   if (AliasStateOf(local_.domains()) == AliasState::kNotJoined &&
       membership_.state() == MembershipState::kUnknown && renewer_.MaySend(now)) {
     Send(txn, has_admin_changes, now);
   }
   // A region whose log does not commit cannot serve. It stops renewing, so that others take over.
-  if (!EnsureFeatureLevel(now) || now - commits_.committed_at() > tier_.validity() / 2) {
+  if (now - commits_.committed_at() > tier_.validity() / 2) {
     return true;
   }
   validity_.ExtendByPromises(peers_, now);
@@ -124,26 +124,6 @@ std::optional<AdminResponse> RegionController::DispatchAdminRequest(AdminRequest
     return std::nullopt;
   }
   return core::Outcome(std::move(*steered));
-}
-
-// An operator who configures regions wants them, so the level is raised automatically. The log
-// refuses that while one of the nodes is too old. Returns whether the level is high enough.
-bool RegionController::EnsureFeatureLevel(BootTime now) {
-  constexpr std::uint32_t kLevel = core::DomainMessages::kFirstLevel;
-  constexpr Duration kRetryInterval = Seconds(1);
-  if (local_.machine().feature_level() >= kLevel) {
-    return true;
-  }
-  if (now >= next_level_request_at_) {
-    next_level_request_at_ = now + kRetryInterval;
-    client_.Propose(
-        {{}, {}, core::SetFeatureLevel{kLevel}}, [this](engine::Reply& reply, BootTime) {
-          const auto* error = std::get_if<Error>(&reply.answer);
-          membership_.set_last_error(
-              error == nullptr ? "" : "regions need feature level 4: " + error->message);
-        });
-  }
-  return false;
 }
 
 // Adds the changes that the region makes without an operator.
@@ -312,10 +292,7 @@ AlarmList RegionController::ListAlarms(BootTime now) const {
   if (const char* code = membership_.AlarmCode(); code != nullptr) {
     alarms.push_back({code, {}, membership_.DescribeProblem()});
   } else if (renewer_.IsOverdue(now)) {
-    alarms.push_back(
-        local_.machine().feature_level() < core::DomainMessages::kFirstLevel
-            ? core::AlarmView{"FEATURE_LEVEL_TOO_LOW", {}, membership_.DescribeProblem()}
-            : core::AlarmView{"TIER_UNREACHABLE", {}, "the global tier does not respond"});
+    alarms.push_back({"TIER_UNREACHABLE", {}, "the global tier does not respond"});
   }
   if (const Duration configured = local_.options().validity; configured != tier_.validity()) {
     alarms.push_back(

@@ -89,7 +89,6 @@ class RegionController {
   void RunAdminRequests(TierTxn& txn, BootTime now);
   std::optional<AdminResponse> DispatchAdminRequest(AdminRequest& request, TierTxn& txn,
                                                     BootTime now);
-  bool EnsureFeatureLevel(BootTime now);
   void Plan(TierTxn& txn, BootTime now);
   void Send(TierTxn& txn, bool has_admin_changes, BootTime now);
   void ReadTier(const etcd::TxnResult& result, TierPosition expected, BootTime now);
@@ -128,7 +127,6 @@ class RegionController {
   // The loop itself.
   CommitMonitor commits_;
   BootTime wake_at_{};
-  BootTime next_level_request_at_{};
   std::uint64_t domains_changed_at_ = 0;  // Domains::changed_at() at the last step.
   std::uint64_t watch_ = 0;               // Zero while no watch runs.
   bool logging_topology_ = false;

@@ -35,25 +35,19 @@ void RegionLinks::Forward(const core::Region& to, engine::EngineInput&& input,
   if (channel.link == 0) {
     channel.addresses = to.addresses;
   }
-  Queue(channel, std::move(input), output);
+  Queue(to.name, channel, std::move(input), output);
 }
 
-void RegionLinks::Queue(Channel& channel, engine::EngineInput&& input,
+void RegionLinks::Queue(const std::string& region, Channel& channel, engine::EngineInput&& input,
                         engine::EngineOutput& output) {
-  const bool is_known = channel.link != 0 && !channel.handshake.pending();
-  if (auto* command = std::get_if<core::Command>(&input.proposal.request);
-      command != nullptr && is_known) {
-    core::OmitDefaultPolicyAbove(channel.peer_level, *command);
-  }
-  const std::uint32_t level = engine::LevelToDecode(input.proposal.request);
-  if (level <= core::DomainMessages::kFirstLevel || (is_known && level <= channel.peer_level)) {
-    channel.forwarder.Accept(std::move(input), output);
-  } else if (is_known) {
-    const Error too_old =
-        engine::ReceiverTooOldError(input.proposal.request, "the region that owns the domain");
-    output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, too_old});
-  } else {
+  if (channel.link == 0 || channel.handshake.pending()) {
     channel.awaiting_level.push_back(std::move(input));
+  } else if (const Status known = engine::CheckPeerLevel("region " + region, channel.peer_level,
+                                                         input.proposal.request);
+             known.ok()) {
+    channel.forwarder.Accept(std::move(input), output);
+  } else {
+    output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, known.error()});
   }
 }
 
@@ -72,7 +66,7 @@ void RegionLinks::Flush(BootTime now, engine::EngineOutput& output) {
     if (channel.handshake.TimedOut(now.time_since_epoch())) {
       Disconnect(region, output);
     }
-    if (channel.link == 0 && (channel.forwarder.open() > 0 || !channel.awaiting_level.empty())) {
+    if (channel.link == 0 && !channel.awaiting_level.empty()) {
       HF_CHECK(!channel.addresses.empty(), "requests are queued only for a region with addresses");
       channel.link = ++last_link_;
       transport_.OpenLink(
@@ -84,7 +78,8 @@ void RegionLinks::Flush(BootTime now, engine::EngineOutput& output) {
       continue;
     }
     // Without a link, the frame holds only requests that were abandoned already.
-    if (std::string frame = channel.forwarder.TakeFrame(); channel.link != 0 && !frame.empty()) {
+    if (std::string frame = channel.forwarder.TakeFrame(engine::Forwarder::Receiver::kOtherRegion);
+        channel.link != 0 && !frame.empty()) {
       transport_.SendFrame(region, channel.link, std::move(frame));
     }
   }
@@ -111,9 +106,13 @@ void RegionLinks::OnFrame(std::uint64_t link, const std::string& frame, BootTime
   }
   Channel& channel = found->second;
   if (channel.handshake.TakeAnswer()) {
-    channel.peer_level = engine::LinkHandshake::LevelIn(frame);
+    const std::optional<std::uint32_t> level = engine::LinkHandshake::LevelIn(frame);
+    if (!level.has_value()) {
+      return Disconnect(found->first, output);
+    }
+    channel.peer_level = *level;
     for (engine::EngineInput& input : std::exchange(channel.awaiting_level, {})) {
-      Queue(channel, std::move(input), output);
+      Queue(found->first, channel, std::move(input), output);
     }
     return;
   }

@@ -56,37 +56,32 @@ class RegionLinksTest : public testing::Test, public Transport {
   std::vector<std::string> sent_;
 };
 
-TEST_F(RegionLinksTest, ANewRequestIsSentOnceTheHandshakeHasShownANewRelease) {
+TEST_F(RegionLinksTest, ARequestIsSentOnceTheHandshakeHasShownASupportedRelease) {
   Forward(1, plan_);
   EXPECT_EQ(sent_, std::vector<std::string>{"get_status"});
-  AnswerHandshake(5);
+  AnswerHandshake(core::kFeatureLevelMin);
   Forward(2, plan_);
   EXPECT_EQ(sent_, (std::vector<std::string>{"get_status", "plan_move", "plan_move"}));
   EXPECT_TRUE(output_.replies.empty());
 }
 
-TEST_F(RegionLinksTest, AnOlderReleaseGetsOnlyWhatItKnows) {
-  Forward(1, plan_);
-  Forward(2, core::Describe{"eu.default", "a"});
-  AnswerHandshake(0);
-  Forward(3, plan_);
-  EXPECT_EQ(sent_, (std::vector<std::string>{"get_status", "describe"}));
-  EXPECT_EQ(Errors(), std::vector(2, ErrorCode::kUnsupported));
+TEST_F(RegionLinksTest, ARegionThatIsTooOldIsRefusedByName) {
+  Forward(1, core::Describe{"eu.default", "a"});
+  AnswerHandshake(core::kFeatureLevelMin - 1);
+  Forward(2, plan_);
+  EXPECT_EQ(sent_, std::vector<std::string>{"get_status"});
+  ASSERT_EQ(Errors(), std::vector(2, ErrorCode::kUnsupported));
+  EXPECT_TRUE(std::get<Error>(output_.replies[0].second.answer)
+                  .message.starts_with("region b runs a release older than 0.4.0"));
 }
 
-TEST_F(RegionLinksTest, AReleaseWithoutSharedLocksGetsNoRequestForThem) {
-  core::Acquire acquire;
-  acquire.share = core::Share{};
-  Forward(1, core::Command{"p", "eu.default", acquire});
-  AnswerHandshake(5);
-  Forward(
-      2, core::Command{"p", "eu.default", core::Break{.resource = "a", .reason = "b", .token = 7}});
-  Forward(3, core::ListHolders{"eu.default", "a"});
+TEST_F(RegionLinksTest, ThePreviousReleaseGetsNoRequestThatItCannotDecode) {
+  Forward(1, core::Command{"p", "", core::SetFeatureLevel{.level = 8, .periods_since = 1}});
+  AnswerHandshake(core::kFeatureLevelMin);
   EXPECT_EQ(sent_, std::vector<std::string>{"get_status"});
-  ASSERT_EQ(Errors(), std::vector(3, ErrorCode::kUnsupported));
-  const Error& error = std::get<Error>(output_.replies[0].second.answer);
-  EXPECT_EQ(error.field, "level");
-  EXPECT_NE(error.message.find("needs feature level 6"), std::string::npos);
+  ASSERT_EQ(Errors(), std::vector{ErrorCode::kUnsupported});
+  EXPECT_TRUE(
+      std::get<Error>(output_.replies[0].second.answer).message.contains("needs feature level 8"));
 }
 
 TEST_F(RegionLinksTest, AWaitingRequestFailsWithItsLinkUnlessItWasAbandoned) {

@@ -184,14 +184,14 @@ void Archive(A& a, RegionRecord& r) {
 }
 template <typename A>
 void Archive(A& a, DomainRecord& r) {
-  // Regions of earlier releases cannot read a policy that has later fields, but they ignore the end
-  // of a record. So those fields come last, in one list for each feature level. The lists end where
+  // A reader ignores the end of a record. So the fields that were added to policies come last, in
+  // one list for each feature level. The lists end where
   // all remaining fields have their defaults.
   core::Domain plain = r.domain;
   std::uint32_t follow_bits = 0;
   for (core::DomainNamespace& entry : plain.namespaces) {
     follow_bits |= core::FollowBitsOf(entry.policy);
-    core::ResetFieldsAbove(0, entry.policy);
+    core::ResetAddedFields(entry.policy);
   }
   a(plain);
   a.Later(r.moves);

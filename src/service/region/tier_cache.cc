@@ -7,19 +7,6 @@
 #include "common/base/check.h"
 
 namespace holdfast::region {
-namespace {
-
-// A log cannot store the policy fields of a higher feature level. Such a region treats them as a
-// region of an earlier release does, which does not see them.
-void DropPoliciesAboveLevel(const LocalRegion& local, TierSnapshot& snapshot) {
-  for (auto& [name, stored] : snapshot.domains) {
-    for (core::DomainNamespace& entry : stored.record.namespaces) {
-      core::ResetFieldsAbove(local.machine().feature_level(), entry.policy);
-    }
-  }
-}
-
-}  // namespace
 
 Duration TierCache::validity() const {
   return local_.domains().HasTopology()  ? local_.topology().validity
@@ -38,8 +25,6 @@ void TierCache::OnRead(TierSnapshot snapshot, bool continues, BootTime now) {
       HF_CHECK(applied.ok(), "only events that have decoded are kept");
     }
   }
-  DropPoliciesAboveLevel(local_, last_read_);
-  DropPoliciesAboveLevel(local_, latest_);
   if (!same_era) {
     meta_ = {};
     regions_.clear();
@@ -60,7 +45,6 @@ bool TierCache::OnWatchEvents(const etcd::WatchChanges& events, BootTime now) {
   }
   recent_events_.erase(recent_events_.begin(),
                        recent_events_.end() - std::min(std::ssize(recent_events_), kEventsKept));
-  DropPoliciesAboveLevel(local_, latest_);
   ObserveRecords(now);
   return !before.HasSameContent(latest_.ToTopology()) || latest_.meta.record.stopped;
 }

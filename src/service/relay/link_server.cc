@@ -32,10 +32,6 @@ bool IsList(const engine::Request& request) {
          (holders != nullptr && holders->page_size != 1);
 }
 
-// Higher feature levels have added nothing that a node sends to an agent unasked. This matters
-// because the first use of a central pool raises the level, which must not cut off older agents.
-constexpr std::uint32_t kLastLevelOnLinks = 4;
-
 bool IsAllowedThroughAgents(const engine::Request& request) {
   const core::AtAgent route =
       std::visit([](const auto& any) { return core::FactsOf(any).at_agent; }, request);
@@ -154,8 +150,15 @@ Status LinkServer::OnFrame(std::string_view bytes, BootTime now) {
 void LinkServer::OnHello(const Hello& hello) {
   HF_CHECK(agent_level_ == 0, "only the first hello of a link is handled");
   agent_level_ = std::max<std::uint32_t>(hello.level, 1);
+  if (hello.level < core::kFeatureLevelMin) {
+    unsent_.rejection =
+        UnsupportedError(fmt::format("the agent of identity {} runs a release older than {}, which "
+                                     "this server does not support: upgrade the agent",
+                                     options_.caller.principal, core::kOldestPeerRelease));
+    return;
+  }
   if (hello.version == kVersion) {
-    // The reply has the feature level, and also shows that this node can reach the log.
+    // The reply shows that this node can reach the log.
     proposals_.push_back({kHandshakeTag, core::Query(core::GetCounts{})});
     return;
   }
@@ -172,11 +175,6 @@ void LinkServer::FinishHandshake(const engine::Reply& counts) {
     const Error* error = std::get_if<Error>(&counts.answer);
     unsent_.rejection =
         UnavailableError(error != nullptr ? error->message : "the node has not loaded its state");
-  } else if (std::min(view->feature_level, kLastLevelOnLinks) > agent_level_) {
-    unsent_.rejection =
-        UnsupportedError(fmt::format("the agent is older than the service, which is at feature "
-                                     "level {}; the agent supports only {}: upgrade the agent",
-                                     view->feature_level, agent_level_));
   } else {
     welcomed_ = true;
     unsent_.welcome = {options_.caller.principal, options_.cluster(), options_.caller,
@@ -372,13 +370,9 @@ void LinkServer::StartSubscription(const Subscribe& subscribe) {
   } else if (subscriptions_.size() >= kNamespacesMax) {
     watch.refusal = OverloadedError("this agent subscribes to too many namespaces");
   } else {
-    // Agents of earlier releases cannot decode the messages of Redis channels.
-    const engine::WatchTopic topic = agent_level_ >= core::kKeyExtensionsLevel
-                                         ? engine::WatchTopic::kBoth
-                                         : engine::WatchTopic::kLocks;
-    watch =
-        options_.hub->Subscribe({.name_space = subscribe.name_space, .prefix = {}, .topic = topic},
-                                subscribe.after, options_.wake);
+    watch = options_.hub->Subscribe(
+        {.name_space = subscribe.name_space, .prefix = {}, .topic = engine::WatchTopic::kBoth},
+        subscribe.after, options_.wake);
   }
   EventBatch batch{
       .name_space = subscribe.name_space, .index = watch.started_at, .events = {}, .end = {}};

@@ -159,34 +159,16 @@ TEST_F(LinkServerTest, RejectsRequestsBeforeTheHandshake) {
   EXPECT_FALSE(Send(core::Query(core::GetCounts{})).ok());
 }
 
-TEST_F(LinkServerTest, RejectsAnAgentThatDoesNotKnowTheFeatureLevel) {
-  EXPECT_THAT(Handshake({.level = 2}, 3).rejection->message, HasSubstr("upgrade the agent"));
+TEST_F(LinkServerTest, RejectsAnAgentThatIsTooOldByName) {
+  EXPECT_THAT(
+      Handshake({.level = core::kFeatureLevelMin - 1}, 1).rejection->message,
+      HasSubstr("the agent of identity " + caller_.principal + " runs a release older than 0.4.0"));
   EXPECT_FALSE(Send(core::Query(core::GetCounts{})).ok());
 }
 
-TEST_F(LinkServerTest, WelcomesAnAgentOfTheLastReleaseAtLevelFive) {
-  EXPECT_TRUE(Handshake({.level = 4}, 5).welcome.has_value());
-}
-
-TEST_F(LinkServerTest, SendsAnAgentOfTheLastReleaseNoRedisPolicyAndNoMessage) {
-  Handshake({.level = 4}, 5);
-  AgentFrame frame;
-  frame.subscribes.push_back({"default", 0});
-  ASSERT_TRUE(server_.OnFrame(Encode(frame), kStart).ok());
-  TakeNodeFrame();
-  std::vector<core::Event> events(1);
-  events[0].kind = core::KeyMessages::kPublished;
-  events[0].name_space = "default";
-  events[0].resource = "r";
-  hub_.Publish(++index_, {}, events);
-  ASSERT_TRUE(Send(core::Query(core::GetNamespace{"default"})).ok());
-  core::NamespaceView view;
-  view.policy.redis_endless_locks = true;
-  server_.OnReply(id_, {.answer = core::View(view)});
-  const NodeFrame sent = TakeNodeFrame();
-  EXPECT_THAT(sent.event_batches, IsEmpty());
-  const Result<engine::Reply> reply = UnpackReply(sent.responses.at(0));
-  EXPECT_TRUE(ViewAs<core::NamespaceView>(*reply)->policy == core::Policy{});
+TEST_F(LinkServerTest, WelcomesAnAgentOfThePreviousReleaseAtTheNewestLevel) {
+  EXPECT_TRUE(
+      Handshake({.level = core::kFeatureLevelMin}, core::kFeatureLevelMax).welcome.has_value());
 }
 
 TEST_F(LinkServerTest, RejectsAnotherVersion) {
@@ -262,7 +244,8 @@ TEST_F(LinkServerTest, TellsTheAgentTheRightsOfItsCaller) {
 }
 
 TEST_F(LinkServerTest, TellsTheAgentItsHighestFeatureLevel) {
-  EXPECT_EQ(Handshake({.level = 4}, 1).welcome.value().level, core::kFeatureLevelMax);
+  EXPECT_EQ(Handshake({.level = core::kFeatureLevelMin}, 1).welcome.value().level,
+            core::kFeatureLevelMax);
 }
 
 TEST(RelayMessages, AWelcomeOfAnOlderNodeHasNoRightsAndNoLevel) {
@@ -274,7 +257,7 @@ TEST(RelayMessages, AWelcomeOfAnOlderNodeHasNoRightsAndNoLevel) {
   ASSERT_TRUE(decoded.ok());
   EXPECT_EQ(decoded->welcome.value().principal, "app");
   EXPECT_FALSE(decoded->welcome.value().rights.has_value());
-  EXPECT_EQ(decoded->welcome.value().level, kUnstatedLevel);
+  EXPECT_EQ(decoded->welcome.value().level, 0U);
 }
 
 TEST(RelayMessages, WhatEventsSayAboutSharedLocksFollowsAllThatOlderAgentsRead) {
@@ -290,15 +273,6 @@ TEST(RelayMessages, WhatEventsSayAboutSharedLocksFollowsAllThatOlderAgentsRead) 
   EXPECT_TRUE(events.at(0).shared == shared);
   EXPECT_FALSE(events.at(1).shared.has_value());
   EXPECT_FALSE(DecodeNodeFrame(bytes.substr(0, bytes.size() - 1)).ok());
-}
-
-TEST_F(LinkServerTest, ShowsAReleasedAgentASharedLockAsHeldByItsOldestHolder) {
-  Handshake({.level = 5}, core::kSharedLocksLevel);
-  for (engine::Reply& reply : MakeRepliesAboutSharedLock()) {
-    const ResponseMessage message = Deliver(std::move(reply));
-    EXPECT_THAT(message.answer, HasSubstr("reader"));
-    EXPECT_EQ(AddedFieldsLevelIn(UnpackReply(message).value()), 0U);
-  }
 }
 
 TEST_F(LinkServerTest, ShowsTheHoldersOfASharedLockWithoutTheirCapabilities) {

@@ -121,7 +121,6 @@ std::string Encode(const NodeFrame& frame) {
   ByteWriter out;
   ArchiveWriter writer(out);
   writer(frame.rejection, frame.welcome, frame.event_batches, frame.responses);
-  // Older agents ignore the rest of a frame.
   if (frame.welcome.has_value()) {
     writer(frame.welcome->rights, frame.welcome->level);
   }

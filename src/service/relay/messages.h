@@ -26,9 +26,6 @@ inline constexpr std::uint32_t kVersion = 1;
 // An agent starts a new frame at this size. A node accepts frames of up to 4 MiB.
 inline constexpr std::size_t kFrameBytes = std::size_t{1} << 20U;
 
-// Releases up to 0.2.0 do not tell an agent their highest feature level. It is at most this one.
-inline constexpr std::uint32_t kUnstatedLevel = 5;
-
 // Matches a response to its request. It is unique among the open requests of a link, and never 0.
 using MessageId = std::uint32_t;
 
@@ -67,9 +64,9 @@ struct AgentFrame {
 struct Welcome {
   std::string principal;
   std::string cluster;  // As engine::ClusterOf returns it.
-  // The rights of the principal. Nodes of release 98848d7 do not send them.
+  // The rights of the principal.
   std::optional<auth::Caller> rights = std::nullopt;
-  std::uint32_t level = kUnstatedLevel;  // The highest feature level that the node supports.
+  std::uint32_t level = 0;  // The highest feature level that the node supports, if it says so.
 };
 
 // The events of one namespace at one log position. Batches arrive in the order of the log.

@@ -147,6 +147,7 @@ void Archive(A& a, NodeRecord& r) {
   a.Later(r.damaged_members, r.damaged_snapshots);
   a.Later(r.file_identities, r.identities_revision);
   a.Later(r.alarms);
+  a.Later(r.upgrade_backup);
 }
 
 // Every value ends in a CRC-32C of what is before it.

@@ -6,6 +6,8 @@
 #include <fmt/core.h>
 
 #include "common/base/archive.h"
+#include "common/base/errors.h"
+#include "common/base/planted.h"
 #include "service/codec/forward_codec.h"
 #include "service/core/quota/agent_report.h"
 #include "service/core/validate.h"
@@ -65,17 +67,23 @@ const core::AgentReport* ReportIn(const Request& request) {
   return renew == nullptr ? nullptr : renew->report.get();
 }
 
-std::uint32_t LevelToDecode(const Request& request) {
-  return std::visit([](const auto& any) { return core::LevelToDecode(any); }, request);
-}
-
-Error ReceiverTooOldError(const Request& request, std::string_view receiver) {
-  return {ErrorCode::kUnsupported,
-          fmt::format("{} runs a release that does not support this request, which needs feature "
-                      "level {}: upgrade it",
-                      receiver, LevelToDecode(request)),
-          "level",
-          {}};
+Status CheckPeerLevel(std::string_view peer, std::uint32_t peer_level, const Request& request) {
+  if (peer_level < core::kFeatureLevelMin) {
+    return UnsupportedError(fmt::format(
+        "{} runs a release older than {}, which cannot work beside this one: upgrade it", peer,
+        core::kOldestPeerRelease));
+  }
+  const std::uint32_t needed =
+      std::visit([](const auto& any) { return core::LevelOf(any); }, request);
+  if (needed > peer_level) {
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("{} runs a release that does not support this request, which needs "
+                             "feature level {}: upgrade it",
+                             peer, needed),
+                 "level",
+                 {}};
+  }
+  return {};
 }
 
 void Forwarder::Accept(EngineInput&& input, EngineOutput& output) {
@@ -134,17 +142,19 @@ void Forwarder::Abandon(std::uint64_t id) {
   writer(Item::kAbandon, id, std::string());
 }
 
-std::string Forwarder::TakeFrame(bool with_reports, bool with_revision) {
+std::string Forwarder::TakeFrame(Receiver receiver) {
+  const bool is_for_leader = receiver == Receiver::kLeader;
   for (auto at = open_.lower_bound(unsent_from_); at != open_.end(); ++at) {
     at->second.sent = true;
   }
   unsent_from_ = next_id_;
   if (const std::uint64_t revision = std::exchange(identities_revision_, kAnyIdentities);
-      with_revision && revision != kAnyIdentities) {
+      is_for_leader && revision != kAnyIdentities) {
     ArchiveWriter{frame_}(Item::kIdentities, revision, std::string());
   }
   const std::string reports = reports_.Take();
-  return with_reports ? frame_.Take() + reports : frame_.Take();
+  return is_for_leader && !Planted(Bug::kStandbyKeepsDemand) ? frame_.Take() + reports
+                                                             : frame_.Take();
 }
 
 Status Forwarder::OnFrame(std::string_view frame, EngineOutput& output) {

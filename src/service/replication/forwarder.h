@@ -22,16 +22,10 @@
 
 namespace holdfast::engine {
 
-// Returns the feature level that a node must support in order to decode the request. An older node
-// would close the link, and so fail the other requests on it.
-std::uint32_t LevelToDecode(const Request& request);
-// Returns the error for a request that is not forwarded for that reason. `receiver` is the subject
-// of a sentence, such as "the leader".
-Error ReceiverTooOldError(const Request& request, std::string_view receiver);
-
-// A node can decode agents' reports if its release supports this level. The log's level is
-// irrelevant, because reports are not written to the log.
-inline constexpr std::uint32_t kAgentReportsLevel = 6;
+// Fails if a peer that supports `peer_level` is too old for this program, or for the request.
+// `peer` is the subject of a sentence, such as "region eu". A peer would close the link at a
+// request that it cannot decode, and so fail the others on it.
+Status CheckPeerLevel(std::string_view peer, std::uint32_t peer_level, const Request& request);
 
 // Returns the report that travels with a quota renewal, or null for any other request.
 const core::AgentReport* ReportIn(const Request& request);
@@ -41,13 +35,15 @@ class Forwarder {
  public:
   static constexpr std::size_t kOpenMax = 100'000;  // requests without an answer
 
+  enum class Receiver : std::uint8_t { kLeader, kOtherRegion };
+
   // Everything that fronts submit: requests, and that nobody waits for them any more. Over the
   // limit: answered with kOverloaded.
   void Accept(EngineInput&& input, EngineOutput& output);
   // What was accepted since the last call, for the link to carry; empty when there is nothing.
-  // The agents' reports are dropped unless `with_reports` is set, and the revision of the
-  // identities unless `with_revision` is.
-  std::string TakeFrame(bool with_reports = false, bool with_revision = false);
+  // Another region gets no agents' reports, and no revision of the identities, which is of this
+  // log.
+  std::string TakeFrame(Receiver receiver = Receiver::kLeader);
   // kCorrupt: the link has to be broken off.
   Status OnFrame(std::string_view frame, EngineOutput& output);
   // The link is gone: answers everything that was sent or not. If the leader is known to have

@@ -37,23 +37,22 @@ ErrorCode CodeOf(const Reply& reply) {
   return error != nullptr ? error->code : ErrorCode::kInternal;
 }
 
-TEST(Forwarder, AFrameHasTheOldestRevisionOfTheIdentitiesIfTheLeaderKnowsThem) {
+TEST(Forwarder, AFrameHasTheOldestRevisionOfTheIdentitiesUnlessItGoesToAnotherRegion) {
   Forwarder forwarder;
   EngineOutput output;
   std::uint64_t tag = 0;
-  const auto arriving = [&](const std::vector<std::uint64_t>& revisions, bool with_revision) {
+  const auto arriving = [&](const std::vector<std::uint64_t>& revisions,
+                            Forwarder::Receiver receiver) {
     for (const std::uint64_t revision : revisions) {
       EngineInput input = Ask(1, ++tag);
       input.proposal.identities_revision = revision;
       forwarder.Accept(std::move(input), output);
     }
-    return DecodeForwarded(forwarder.TakeFrame(true, with_revision))
-        ->proposals.at(0)
-        .identities_revision;
+    return DecodeForwarded(forwarder.TakeFrame(receiver))->proposals.at(0).identities_revision;
   };
-  EXPECT_EQ(arriving({5, 0, kAnyIdentities}, true), 0U);
-  EXPECT_EQ(arriving({5}, false), kAnyIdentities);
-  EXPECT_EQ(arriving({6}, true), 6U);
+  EXPECT_EQ(arriving({5, 0, kAnyIdentities}, Forwarder::Receiver::kLeader), 0U);
+  EXPECT_EQ(arriving({5}, Forwarder::Receiver::kOtherRegion), kAnyIdentities);
+  EXPECT_EQ(arriving({6}, Forwarder::Receiver::kLeader), 6U);
 }
 
 TEST(Forwarder, AnAnswerFindsItsRequest) {
@@ -157,7 +156,7 @@ TEST(Forwarder, EachReportArrivesWithItsRenewal) {
   forwarder.Accept(Renewal(2, 2000, /*start=*/0), output);  // This one is invalid.
   forwarder.Accept(Ask(1, 3), output);
   forwarder.Accept(Renewal(4, 4000), output);
-  const Result<Forwarded> there = DecodeForwarded(forwarder.TakeFrame(/*with_reports=*/true));
+  const Result<Forwarded> there = DecodeForwarded(forwarder.TakeFrame());
   ASSERT_TRUE(there.ok());
   EXPECT_EQ(there->refused.size(), 1U);
   std::vector<MilliTokens> rates;
@@ -168,10 +167,10 @@ TEST(Forwarder, EachReportArrivesWithItsRenewal) {
   EXPECT_EQ(rates, (std::vector<MilliTokens>{1000, 0, 4000}));
 
   forwarder.Accept(Renewal(5, kMilliTokensMax + 1), output);
-  EXPECT_FALSE(DecodeForwarded(forwarder.TakeFrame(/*with_reports=*/true)).ok());
+  EXPECT_FALSE(DecodeForwarded(forwarder.TakeFrame()).ok());
 }
 
-TEST(Forwarder, AFrameForAnOlderNodeHasNoTraceOfAReport) {
+TEST(Forwarder, AFrameForAnotherRegionHasNoTraceOfAReport) {
   Forwarder with_report;
   Forwarder without_report;
   EngineOutput output;
@@ -179,27 +178,21 @@ TEST(Forwarder, AFrameForAnOlderNodeHasNoTraceOfAReport) {
   EngineInput plain = Renewal(1, 1000);
   std::get<core::RenewQuota>(std::get<core::Command>(plain.proposal.request).body).report = nullptr;
   without_report.Accept(std::move(plain), output);
-  EXPECT_EQ(with_report.TakeFrame(), without_report.TakeFrame());
-  EXPECT_EQ(with_report.TakeFrame(/*with_reports=*/true), "");
+  EXPECT_EQ(with_report.TakeFrame(Forwarder::Receiver::kOtherRegion), without_report.TakeFrame());
+  EXPECT_EQ(with_report.TakeFrame(), "");
 }
 
-TEST(Forwarder, AReplyForAnOlderNodeHasNoTraceOfSharing) {
-  std::vector<Reply> replies;
-  replies.push_back(Reply{1, core::View(core::ResourceView{}), 7});
-  const std::string exclusive = EncodeReplies(replies);
-  std::get<core::ResourceView>(std::get<core::View>(replies[0].answer)).sharing.emplace();
-  EXPECT_EQ(EncodeReplies(replies, core::kSharedLocksLevel - 1), exclusive);
-  EXPECT_NE(EncodeReplies(replies, core::kSharedLocksLevel), exclusive);
-}
-
-TEST(Forwarder, APolicyForAnOlderNodeLacksTheLaterFields) {
-  std::vector<Reply> replies;
-  replies.push_back(Reply{1, core::View(core::NamespaceView{}), 7});
-  const std::string plain = EncodeReplies(replies);
-  std::get<core::NamespaceView>(std::get<core::View>(replies[0].answer))
-      .policy.holders_per_resource = 7;
-  EXPECT_EQ(EncodeReplies(replies, core::kSharedLocksLevel - 1), plain);
-  EXPECT_NE(EncodeReplies(replies, core::kSharedLocksLevel), plain);
+TEST(Forwarder, AReplyForThePreviousReleaseLacksOnlyTheFieldsOfTheNewestLevel) {
+  core::KeyUsageView view{.exists = true, .keys = {{.closed = {{.used = 5}}}}, .has_periods = true};
+  const auto encoded = [&view](std::uint32_t level) {
+    std::vector<Reply> replies;
+    replies.push_back(Reply{1, core::View(view), 7});
+    return EncodeReplies(replies, level);
+  };
+  const std::string unmarked = encoded(core::kFeatureLevelMax);
+  view.keys[0].maybe_billed = 1;
+  EXPECT_EQ(encoded(core::kFeatureLevelMin), unmarked);
+  EXPECT_NE(encoded(core::kFeatureLevelMax), unmarked);
 }
 
 TEST(Forwarder, DamagedFramesAreRefused) {

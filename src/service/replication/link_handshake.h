@@ -7,6 +7,7 @@
 // know that nothing was done. This costs one round trip for each new link. Not thread-safe.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -27,16 +28,16 @@ class LinkHandshake {
     return MakeProbe().TakeFrame();
   }
 
-  // Returns the highest feature level that the other node supports, given its answer. Releases
-  // below level 5 do not say, and count as 0.
-  static std::uint32_t LevelIn(const std::string& answer) {
+  // Returns the highest feature level that the other node supports, or nothing if its answer is an
+  // error. A node that does not state its level counts as 0.
+  static std::optional<std::uint32_t> LevelIn(const std::string& answer) {
     EngineOutput output;
     if (!MakeProbe().OnFrame(answer, output).ok() || output.replies.empty()) {
-      return 0;
+      return std::nullopt;
     }
     const auto* counts = std::get_if<core::CountsView>(
         std::get_if<core::View>(&output.replies.front().second.answer));
-    return counts == nullptr ? 0 : counts->feature_level_max;
+    return counts == nullptr ? std::nullopt : std::optional(counts->feature_level_max);
   }
 
   // To be called for each frame that arrives. Returns true if it is the answer to the handshake,

@@ -57,8 +57,10 @@ Route Member::RouteOf() const {
     case Role::kTakingOver:
       return refusing_ ? Route::kNowhere : Route::kHere;
     case Role::kStandby:
-      return known_.epoch.vacant || known_.epoch.node == options_.name ? Route::kNowhere
-                                                                       : Route::kLeader;
+      return known_.epoch.vacant || known_.epoch.node == options_.name ||
+                     FindTooOldNode() != nullptr
+                 ? Route::kNowhere
+                 : Route::kLeader;
     case Role::kJoining:
     case Role::kFailed:
       break;
@@ -68,9 +70,9 @@ Route Member::RouteOf() const {
 
 std::uint32_t Member::LeaderLevel() const {
   const auto leader = peers_.find(known_.epoch.node);
-  return leader == peers_.end()
-             ? core::kFeatureLevelMax
-             : std::max(leader->second.record.feature_level_max, machine().feature_level());
+  return leader == peers_.end() ? core::kFeatureLevelMax
+                                : std::max({leader->second.record.feature_level_max,
+                                            machine().feature_level(), core::kFeatureLevelMin});
 }
 
 // Such a leader would not renew in the global tier, so the region would lose its domains.
@@ -83,6 +85,28 @@ std::string Member::ExplainRegionSettings() const {
       "this node cannot become leader because its log belongs to region {} and it has no [global] "
       "settings: restart it with global.region and global.etcd",
       machine().domains().region());
+}
+
+// Once the log has risen, such a node can neither follow nor write it. It may still register at
+// each of its restarts, and must not stop the others then.
+const PeerState* Member::FindTooOldNode() const {
+  if (machine().feature_level() >= core::kFeatureLevelMin) {
+    return nullptr;
+  }
+  for (const auto& [name, peer] : peers_) {
+    if (peer.alive && name != options_.name &&
+        peer.record.feature_level_max < core::kFeatureLevelMin) {
+      return &peer;
+    }
+  }
+  return nullptr;
+}
+
+std::string Member::ExplainTooOldNode() const {
+  return fmt::format(
+      "this node does not serve, because node {0} runs a release older than {1}: upgrade all nodes "
+      "to {1} first, or stop them all and upgrade them together",
+      FindTooOldNode()->name, core::kOldestPeerRelease);
 }
 
 void Member::Accept(EngineInput&& input) {
@@ -130,28 +154,7 @@ std::optional<Error> Member::WhyNot(const EngineInput& input) const {
         "etcd.quota_bytes",
         {}};
   }
-  if (const std::string older = NodeBelow(input); !older.empty()) {
-    return Error{ErrorCode::kUnsupported,
-                 "node " + older + " does not support that feature level: upgrade it first",
-                 {},
-                 {}};
-  }
   return std::nullopt;
-}
-
-// The first live node that does not know the feature level that the command asks for.
-std::string Member::NodeBelow(const EngineInput& input) const {
-  const auto* command = std::get_if<core::Command>(&input.proposal.request);
-  const auto* set =
-      command != nullptr ? std::get_if<core::SetFeatureLevel>(&command->body) : nullptr;
-  if (set != nullptr) {
-    for (const auto& [name, peer] : peers_) {
-      if (peer.alive && peer.record.feature_level_max < set->level) {
-        return name;
-      }
-    }
-  }
-  return {};
 }
 
 void Member::OnAnswer(CallId id, const etcd::Answer& answer) {
@@ -271,6 +274,12 @@ void Member::ConsiderTakeover() {
   if (LacksRegionSettings()) {
     if (!std::exchange(region_settings_logged_, true)) {
       log::Error("{}", ExplainRegionSettings());
+    }
+    return;
+  }
+  if (FindTooOldNode() != nullptr) {
+    if (!std::exchange(too_old_node_logged_, true)) {
+      log::Error("{}", ExplainTooOldNode());
     }
     return;
   }

@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,6 +26,7 @@
 #include "service/core/limits.h"
 #include "service/core/machine.h"
 #include "service/engine/engine.h"
+#include "service/engine/level_rise.h"
 #include "service/engine/recovery.h"
 #include "service/engine/status.h"
 #include "service/journal/snapshot_store.h"
@@ -87,6 +89,7 @@ struct MemberOptions {
   std::uint64_t log_bytes_max = std::uint64_t{512} << 20U;  // See TrimLimits.
   std::function<Id128()> file_identities = {};  // Returns that field of the node's record.
   std::function<std::vector<journal::etcd::MachineAlarm>()> alarms = {};  // So does this.
+  UpgradeBackupSource upgrade_backup = {};
 };
 
 class MemberHost {
@@ -141,9 +144,8 @@ class Member {
   const std::string& leader_address() const { return known_.epoch.address; }
   // While RouteOf is kNowhere, for the client; nothing was done.
   std::string WhyNowhere() const;
-  // False if it runs a build that cannot decode the messages of this feature level.
-  bool LeaderKnows(std::uint32_t level) const { return level <= 1 || level <= LeaderLevel(); }
-  // Returns the highest such level. A leader whose build is not known yet is assumed to have all.
+  // Returns the highest feature level whose messages the leader can decode. A leader whose build is
+  // not known yet is assumed to have all.
   std::uint32_t LeaderLevel() const;
   // Why a change that is asked for here would not be done now; empty: it would. More than RouteOf:
   // a standby passes requests on until it is sure, here the leader's silence is enough.
@@ -236,12 +238,17 @@ class Member {
   // Whether the log is that of a region, and this node was started without a global tier.
   bool LacksRegionSettings() const;
   std::string ExplainRegionSettings() const;
+  // Returns a running node that the first batch of this one would shut out, or null. This node then
+  // only follows the log, so that an upgrade stops while the other nodes still serve.
+  const PeerState* FindTooOldNode() const;
+  std::string ExplainTooOldNode() const;
   // Whether there is no leader, and only an operator can say that etcd was not restored.
   bool NeedsConfirmation() const;
   std::string ExplainConfirmation() const;
 
   // Leading (member_lead.cc). Lead gives the state to an engine, and Resign takes it back.
   void Lead();
+  void ConsiderRise(std::span<const PeerState> nodes);
   void DriveLeader();
   bool ShouldSeal();
   std::pair<std::size_t, Duration> WorthWaitingFor() const;
@@ -301,7 +308,6 @@ class Member {
   void RefusePending();
   // It is called once in each turn, before the replies of that turn leave this node.
   void RememberLog();
-  std::string NodeBelow(const EngineInput& input) const;
   std::optional<Error> WhyNot(const EngineInput& input) const;
   bool HasOutdatedIdentities(const Proposal& proposal);
   etcd::Revision NewestRevision() const {
@@ -365,6 +371,7 @@ class Member {
   bool leaving_ = false;  // it does not take over any more
   bool region_settings_logged_ = false;
   bool confirmation_logged_ = false;
+  bool too_old_node_logged_ = false;
   Beats beats_;
   EngineStats idle_stats_;  // while it does not lead
   MemberCounters counters_;

@@ -1,7 +1,9 @@
 // Member as the leader: its engine's batches go into the log, one append at a time.
 #include <algorithm>
 #include <limits>
+#include <ranges>
 #include <utility>
+#include <vector>
 
 #include <fmt/core.h>
 
@@ -34,16 +36,13 @@ void Member::Lead() {
   options.entry_bytes_max = entry_bytes_max_;
   options.log_time = follower_.time();
   options.compresses = true;
-  // A new log must not begin above the level of a node that has registered, even if it is down.
-  for (const auto& [name, peer] : peers_) {
-    if (machine_->index() == 0 && peer.record.feature_level_max < options.initial_level) {
-      options.initial_level = peer.record.feature_level_max;
-      log::Warning("initial_feature_level is limited to {} by the older node {}",
-                   options.initial_level, name);
-    }
-  }
   replayer_.reset();
   leading_.emplace(std::move(machine_), follower_.last(), options, now_);
+  if (machine().index() == 0) {
+    ConsiderRise(peers_ | std::views::values | std::ranges::to<std::vector>());
+  } else if (machine().feature_level() < options_.feature_level_max) {
+    beats_.next_at = BootTime{};  // The records that this node has may be out of date.
+  }
   // The tail of the log may be what has told this node that the cluster is a region.
   leading_->stepping_down = leaving_ || LacksRegionSettings();
   BeginAppends(follower_.last_revision());
@@ -53,6 +52,14 @@ void Member::Lead() {
     Accept(std::move(input));
   }
   DriveLeader();
+}
+
+// `nodes` are all that have registered. An empty log needs no backup.
+void Member::ConsiderRise(std::span<const PeerState> nodes) {
+  if (AllSupport(nodes, options_.feature_level_max) &&
+      (machine().index() == 0 || HasUpgradeBackup(nodes))) {
+    leading_->engine.RaiseLevel(options_.feature_level_max);
+  }
 }
 
 bool Member::HasOutdatedIdentities(const Proposal& proposal) {
@@ -92,7 +99,8 @@ bool Member::ShouldSeal() {
   if (std::exchange(rhythm_.counts_queued, false)) {
     rhythm_.queued_when_answered = leading_->engine.queued();
   }
-  if (leading_->engine.HasBacklog() || now_ - leading_->last_batch_at >= options_.tick) {
+  if (leading_->engine.HasBacklog() || leading_->engine.RaisesLevelNext() ||
+      now_ - leading_->last_batch_at >= options_.tick) {
     return true;
   }
   if (!leading_->engine.WantsBatch() && !leading_->engine.WantsReads()) {

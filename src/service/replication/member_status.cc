@@ -28,6 +28,9 @@ std::string Member::WhyNowhere() const {
   if (refusing_) {
     return "etcd is not committing writes (" + last_failure_ + "); nothing was done";
   }
+  if (FindTooOldNode() != nullptr) {
+    return ExplainTooOldNode() + "; nothing was done";
+  }
   if (LacksRegionSettings()) {
     return "there is no leader, and " + ExplainRegionSettings() + "; nothing was done";
   }
@@ -48,6 +51,9 @@ std::string Member::WhyNotServing() const {
              : IsZero(log_id_) ? "it has not read the log in etcd yet" + etcd
                                : "it is reading the log" + etcd;
     case Role::kStandby:
+      if (FindTooOldNode() != nullptr) {
+        return ExplainTooOldNode();
+      }
       if (LacksRegionSettings()) {
         return ExplainRegionSettings();
       }
@@ -89,6 +95,7 @@ MemberStatus Member::Look() const {
   }
   status.epoch = known_.epoch.epoch;
   status.index = follower_.last().index;
+  status.feature_level = machine().feature_level();
   status.phi = role_ == Role::kStandby ? detector_.Phi(now_) : 0;
   status.first_index = trimmer_.first_index();
   status.snapshot_index = snapshots_.last().index;

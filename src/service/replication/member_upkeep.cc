@@ -40,6 +40,7 @@ etcd::NodeRecord Member::MyRecord() const {
   record.file_identities = options_.file_identities ? options_.file_identities() : Id128{};
   record.identities_revision = machine().identities_revision();
   record.alarms = options_.alarms ? options_.alarms() : record.alarms;
+  record.upgrade_backup = StateOf(options_.upgrade_backup);
   return record;
 }
 
@@ -224,6 +225,10 @@ void Member::OnBeat(const etcd::TxnResult& result) {
     survey.nodes.emplace_back(peer).alive = peer.alive && !is_ignored;
   }
   if (role_ == Role::kLeading) {
+    // A record that does not decode may be that of an older node.
+    if (survey.nodes.size() == known.size()) {
+      ConsiderRise(survey.nodes);
+    }
     SendChore(Chore::kTrim, trimmer_.Plan(survey, follower_.last().index, now_));
   }
   snapshots_.OnRecords(std::move(survey.nodes));

@@ -51,8 +51,7 @@ class NodeCopyTest : public NodeDirectoryTest {
     };
     EXPECT_TRUE(peer_->Save({.index = index}, {core::kCompactStorageLevel, write}).ok());
     extents_sent_ = 0;
-    const auto call = [&](SnapshotRequest request, const ChunkSink& sink) {
-      request.is_copy = !is_peer_old_;
+    const auto call = [&](const SnapshotRequest& request, const ChunkSink& sink) {
       return SendSnapshot({files_, "peer"}, request, [&](const SnapshotChunk& chunk) {
         extents_sent_ += chunk.extent.has_value() && !chunk.data.empty() ? 1 : 0;
         return extents_sent_ > extents_max_ ? UnavailableError("interrupted") : sink(chunk);
@@ -78,7 +77,6 @@ class NodeCopyTest : public NodeDirectoryTest {
 
   std::unique_ptr<NodeDirectory> peer_ = NodeDirectory::Open(files_, "peer").value();
   std::size_t extent_bytes_ = 100;
-  bool is_peer_old_ = false;
   int extents_sent_ = 0;
   int extents_max_ = 100;
   BootTime now_{};
@@ -91,12 +89,6 @@ TEST_F(NodeCopyTest, OnlyNewExtentsAreSentEvenAfterAnInterruption) {
   EXPECT_TRUE(Copy(5).ok());
   EXPECT_TRUE(Copy(6).ok());
   EXPECT_EQ(extents_sent_, 1);
-}
-
-TEST_F(NodeCopyTest, APeerOfAnEarlierReleaseSendsItsWholePayload) {
-  is_peer_old_ = true;
-  EXPECT_TRUE(Copy(3).ok());
-  EXPECT_EQ(extents_sent_, 0);
 }
 
 TEST_F(NodeCopyTest, NeitherAnotherSnapshotNorThePeersDamageIsCopied) {

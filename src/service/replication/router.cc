@@ -1,11 +1,8 @@
 #include "service/replication/router.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
-#include "common/base/planted.h"
-#include "service/core/quota/agent_report.h"
 
 namespace holdfast::engine {
 namespace {
@@ -22,15 +19,8 @@ bool IsSearch(const core::Query& query) {
   return core::FactsOf(query).local && !std::holds_alternative<core::GetCounts>(query);
 }
 
-// Makes a query ask for as much as the leader's release can tell.
-void AdaptToLeader(core::Query& query, const Member& member) {
-  if (auto* regions = std::get_if<core::DescribeRegions>(&query)) {
-    regions->detailed =
-        regions->detailed && member.LeaderKnows(core::DescribeRegions::kDetailsLevel);
-  }
-  if (!member.LeaderKnows(core::ReadPoolUsage::kFacts.first_level)) {
-    return;
-  }
+// Only the leader has the agents' demand, and only this query carries it over a link.
+void AskForPoolUsage(core::Query& query) {
   const auto* describe = std::get_if<core::DescribePool>(&query);
   const auto* list = std::get_if<core::ListPools>(&query);
   if (describe != nullptr && describe->with_usage) {
@@ -38,25 +28,6 @@ void AdaptToLeader(core::Query& query, const Member& member) {
   } else if (list != nullptr && list->with_usage) {
     query = core::ReadPoolUsage{.name_space = list->name_space, .list = *list};
   }
-}
-
-// Returns whether the agent asks for pools that exist, and has a lease in none of them.
-bool AwaitsFirstLease(const core::AgentReport& report, const core::Machine& machine) {
-  bool awaits = false;
-  for (const core::DemandReport& demand : report.demand) {
-    const core::View view =
-        machine.Answer(core::DescribePool{report.name_space, demand.pool}, machine.now());
-    const auto* pool = std::get_if<core::PoolView>(&view);
-    if (pool == nullptr || !pool->exists) {
-      continue;
-    }
-    if (std::any_of(pool->leases.begin(), pool->leases.end(),
-                    [&](const auto& lease) { return lease.agent == report.agent; })) {
-      return false;
-    }
-    awaits = awaits || !demand.returned;
-  }
-  return awaits;
 }
 
 }  // namespace
@@ -117,30 +88,16 @@ void Router::Take(EngineInput&& input, Source source, EngineOutput& output) {
 
 void Router::Forward(EngineInput&& input, Source source, EngineOutput& output) {
   Request& request = input.proposal.request;
-  if (auto* command = std::get_if<core::Command>(&request)) {
-    core::OmitDefaultPolicyAbove(member_.LeaderLevel(), *command);
-  }
   if (source == Source::kPeerNode) {
     return Refuse(input, "this node is not the leader; nothing was done", output);
   }
-  if (!member_.LeaderKnows(LevelToDecode(request))) {
-    // It would break the link, with the requests of all others on it.
-    output.replies.emplace_back(
-        input.front, Reply{input.proposal.tag, ReceiverTooOldError(request, "the leader"), 0});
+  if (const Status known = CheckPeerLevel("the leader", member_.LeaderLevel(), request);
+      !known.ok()) {
+    output.replies.emplace_back(input.front, Reply{input.proposal.tag, known.error(), 0});
     return;
   }
-  // Such an agent would wait for ever. It has nothing to lose, and the error makes it try another
-  // node. An agent that has leases keeps them, at their present sizes.
-  if (const core::AgentReport* report = ReportIn(request);
-      report != nullptr && !member_.LeaderKnows(kAgentReportsLevel) &&
-      AwaitsFirstLease(*report, member_.machine())) {
-    return Refuse(input,
-                  "the leader runs a release that gives no quota lease through a standby: upgrade "
-                  "the leader, or connect to it directly; nothing was done",
-                  output);
-  }
   if (auto* query = std::get_if<core::Query>(&request)) {
-    AdaptToLeader(*query, member_);
+    AskForPoolUsage(*query);
   }
   forwarder_.Accept(std::move(input), output);
 }
@@ -162,13 +119,8 @@ void Router::Flush(EngineOutput& output) {
   if (link_ != 0 && handshake_.pending()) {
     return;
   }
-  // The leader's record in etcd may be missing or old, so only the handshake can tell whether a
-  // report would break the link.
-  const bool with_reports = peer_level_ >= kAgentReportsLevel && !Planted(Bug::kStandbyKeepsDemand);
-  const bool with_revision = peer_level_ >= core::IdentityMessages::kFirstLevel;
   // Without a link, the frame has only requests that were abandoned already.
-  if (std::string frame = forwarder_.TakeFrame(with_reports, with_revision);
-      link_ != 0 && !frame.empty()) {
+  if (std::string frame = forwarder_.TakeFrame(); link_ != 0 && !frame.empty()) {
     peers_.Send(link_, std::move(frame));
   }
 }
@@ -189,9 +141,7 @@ void Router::OnFrame(std::uint64_t link, const std::string& frame, EngineOutput&
   if (link != link_) {
     return;
   }
-  if (handshake_.TakeAnswer()) {
-    peer_level_ = LinkHandshake::LevelIn(frame);
-  } else if (!forwarder_.OnFrame(frame, output).ok()) {
+  if (!handshake_.TakeAnswer() && !forwarder_.OnFrame(frame, output).ok()) {
     log::Error("cannot decode the leader's responses leader={}", address_);
     Break(output);
   }

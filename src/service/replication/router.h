@@ -43,8 +43,6 @@ class Router {
   std::uint64_t next_link_ = 1;
   // The epoch at the last Flush. When the link ends, the member may already know a later one.
   std::uint64_t link_epoch_ = 0;
-  // The highest feature level that the node at the other end supports, from the handshake.
-  std::uint32_t peer_level_ = 0;
   std::string address_;
 };
 

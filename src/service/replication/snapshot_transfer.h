@@ -22,7 +22,7 @@ struct SnapshotRequest {
   std::uint64_t index_min = 0;  // older ones are of no use: the log begins after it
   std::uint64_t index = 0;      // of the snapshot that has come in part; 0: none has
   std::uint64_t offset = 0;     // how much of it has come
-  // Asks for a copy of the snapshot `index`. Nodes before 0.4 send their newest payload instead.
+  // Asks for a copy of the snapshot `index`.
   bool is_copy = false;
   std::set<Id128> known_extents = {};
 };

@@ -11,6 +11,8 @@
 #include "common/base/text_file.h"
 #include "common/process/child_process.h"
 #include "common/storage/replace_file.h"
+#include "service/core/limits.h"
+#include "service/engine/level_rise.h"
 #include "service/journal/layout.h"
 #include "service/server/backup_folder.h"
 #include "service/server/disk_space.h"
@@ -20,22 +22,57 @@ namespace {
 
 constexpr Duration kLongestRetry = Seconds(600);
 
+// Returns whether only the backup keeps the log from rising. An earlier one could be days old by
+// the time that the last node is upgraded.
+bool IsRiseDue(const engine::RunnerStats& stats) {
+  if (!stats.member.has_value()) {
+    return stats.engine.feature_level != core::kFeatureLevelMax;
+  }
+  return stats.member->feature_level != core::kFeatureLevelMax && !stats.member->peers.empty() &&
+         engine::AllSupport(stats.member->peers, core::kFeatureLevelMax);
+}
+
 class BackupSchedule {
  public:
   BackupSchedule(const Config& config, storage::FileSystem& files, engine::Runner& runner,
-                 front::BackupSender& sender)
-      : config_(config), runner_(runner), sender_(sender), folder_(config), files_(files) {}
+                 front::BackupSender& sender, UpgradeBackupProgress& upgrade)
+      : config_(config),
+        runner_(runner),
+        sender_(sender),
+        upgrade_(upgrade),
+        folder_(config),
+        files_(files) {}
 
   void operator()(const std::stop_token& stop) {
     const Status done = TakeNextStep(stop);
     retry_after_ = done.ok() ? Duration() : std::clamp(2 * retry_after_, Seconds(1), kLongestRetry);
     if (!done.ok() && !stop.stop_requested()) {
       log::Error("a scheduled backup has failed error=\"{}\"", done.error().message);
-      SleepUnlessStopped(stop, std::min(retry_after_, config_.backup_interval));
+      upgrade_.has_failed = NeedsUpgradeBackup();
+      WaitToRetry(stop);
     }
   }
 
  private:
+  bool NeedsUpgradeBackup() const {
+    return upgrade_.state == engine::UpgradeBackup::kMissing && IsRiseDue(runner_.Stats());
+  }
+
+  // The wait ends early if the rise becomes due, or no longer waits for this node.
+  void WaitToRetry(const std::stop_token& stop) {
+    const BootTime end = BootNow() + std::min(retry_after_, config_.backup_interval);
+    while (BootNow() < end && upgrade_.has_failed == NeedsUpgradeBackup() &&
+           SleepUnlessStopped(stop, std::min(Seconds(1), end - BootNow()))) {
+    }
+  }
+
+  // Gives a backup a second name, which the rotation does not delete.
+  void Keep(const StoredBackup& backup) const {
+    std::error_code ignored;
+    std::filesystem::create_hard_link(folder_.PathOf(backup), folder_.PathOf(backup) + ".kept",
+                                      ignored);
+  }
+
   Status TakeNextStep(const std::stop_token& stop) {
     const engine::RunnerStats stats = runner_.Stats();
     const std::vector<StoredBackup> backups = folder_.List();
@@ -44,14 +81,21 @@ class BackupSchedule {
     const bool is_new_log = Recall(journal::kBackedUpName) != ToHex(stats.log_id);
     const bool serves =
         stats.accepting_writes && (stats.member.has_value() || stats.engine.batches > 0);
-    if (serves &&
-        (backups.empty() || is_new_log || newest.Age(WallNow()) >= config_.backup_interval)) {
+    const bool precedes_rise = NeedsUpgradeBackup();
+    upgrade_.has_failed = upgrade_.has_failed && precedes_rise;
+    if (serves && (precedes_rise || backups.empty() || is_new_log ||
+                   newest.Age(WallNow()) >= config_.backup_interval)) {
       // A server that has lost its data starts empty, and must not displace the last good backup.
-      if (std::error_code ignored; is_new_log && !backups.empty()) {
-        std::filesystem::create_hard_link(folder_.PathOf(newest), folder_.PathOf(newest) + ".kept",
-                                          ignored);
+      if (is_new_log && !backups.empty()) {
+        Keep(newest);
       }
-      HF_RETURN_IF_ERROR(Take({newest.number + 1, WallNow()}, stop));
+      const StoredBackup backup{newest.number + 1, WallNow()};
+      HF_RETURN_IF_ERROR(Take(backup, stop));
+      if (precedes_rise) {
+        Keep(backup);  // It is the last one that the previous release can restore.
+        upgrade_.has_failed = false;
+        upgrade_.state = engine::UpgradeBackup::kTaken;
+      }
       HF_RETURN_IF_ERROR(Remember(journal::kBackedUpName, ToHex(stats.log_id)));
       HF_RETURN_IF_ERROR(DeleteSurplus());
     }
@@ -157,6 +201,7 @@ class BackupSchedule {
   const Config& config_;
   engine::Runner& runner_;
   front::BackupSender& sender_;
+  UpgradeBackupProgress& upgrade_;
   BackupFolder folder_;
   storage::FileSystem& files_;
   Duration retry_after_{};
@@ -165,10 +210,11 @@ class BackupSchedule {
 }  // namespace
 
 std::jthread StartBackupSchedule(const Config& config, storage::FileSystem& files,
-                                 engine::Runner& runner, front::BackupSender& sender) {
+                                 engine::Runner& runner, front::BackupSender& sender,
+                                 UpgradeBackupProgress& upgrade) {
   return config.backup_dir.empty()
              ? std::jthread()
-             : RunPeriodically(Seconds(1), BackupSchedule(config, files, runner, sender));
+             : RunPeriodically(Seconds(1), BackupSchedule(config, files, runner, sender, upgrade));
 }
 
 }  // namespace holdfast::server

@@ -182,18 +182,25 @@ Status CheckNode(const Config& config) {
   return {};
 }
 
-// Older releases refuse a setting that they do not know, but ignore these variables. A manifest
-// that uses them therefore works with every image.
-constexpr const char* kInitialLevelVariable = "HOLDFAST_INITIAL_FEATURE_LEVEL";
 constexpr const char* kBackupDirVariable = "HOLDFAST_BACKUP_DIR";
 constexpr const char* kDefaultsVariable = "HOLDFAST_DEFAULTS";
+
+// `cluster init` of release 0.4.0 wrote initial_feature_level into every machine's file, and the
+// chart set it. It has no effect, but refusing it would stop those nodes at their upgrade.
+Status SetValue(const settings::SettingsTable& table, const std::string& key,
+                const std::string& text) {
+  std::string ignored;
+  settings::SettingsTable retired;
+  retired.Text("initial_feature_level", ignored, "");
+  return retired.Find(key) != nullptr ? Status() : table.Set(key, text);
+}
 
 Status ApplyOverride(const settings::SettingsTable& table, const std::string& text) {
   const std::size_t equals = text.find('=');
   if (equals == std::string::npos) {
     return InvalidArgument(text, "KEY=VALUE", "\"" + text + "\" is not of the form KEY=VALUE");
   }
-  return table.Set(text.substr(0, equals), text.substr(equals + 1));
+  return SetValue(table, text.substr(0, equals), text.substr(equals + 1));
 }
 
 Status ApplyDefaultsVariable(const settings::SettingsTable& table) {
@@ -208,22 +215,13 @@ Status ApplyDefaultsVariable(const settings::SettingsTable& table) {
   return {};
 }
 
-Status CheckInitialLevel(const Config& config, const char* source) {
-  const std::string limit = fmt::format("1 to {}, or latest", core::kFeatureLevelMax);
-  return InitialLevelOf(config) != 0
-             ? Status()
-             : InvalidArgument("initial_feature_level", limit,
-                               fmt::format("{} is \"{}\", but must be {}", source,
-                                           config.initial_feature_level, limit));
-}
-
 constexpr std::string_view kIdentityHelp = R"(
 # Each [[identity]] table describes one client that may connect. If there is none, and tls.client_ca
 # is not set, every client is `anonymous`, which is an administrator on a loopback listener.
 #   name          The name of the identity, 1 to 255 printable ASCII characters without spaces. For
 #                 a client certificate, it is the SAN URI or the common name.
-#   role          "user" (the default), "reader" (read-only) or "admin" (can also change namespaces,
-#                 break locks and raise the feature level).
+#   role          "user" (the default), "reader" (read-only) or "admin" (can also change namespaces
+#                 and break locks).
 #   token_sha256  The SHA-256 of a bearer token (printf %s TOKEN | sha256sum), or a list of them.
 #   token_file    A file with one bearer token of 16 to 4096 bytes per line, or a list of files. Any
 #                 of the tokens is accepted, and SIGHUP reloads the files. An identity without a
@@ -242,13 +240,6 @@ constexpr std::string_view kIdentityHelp = R"(
 Result<Config> ReadConfig(const std::string& path, const std::vector<std::string>& overrides) {
   Config config;
   // NOLINTNEXTLINE(concurrency-mt-unsafe): the server never changes its environment
-  if (const char* level = std::getenv(kInitialLevelVariable); level != nullptr && *level != '\0') {
-    config.initial_feature_level = level;
-    if (const Status valid = CheckInitialLevel(config, kInitialLevelVariable); !valid.ok()) {
-      return valid.error();
-    }
-  }
-  // NOLINTNEXTLINE(concurrency-mt-unsafe): as above
   if (const char* directory = std::getenv(kBackupDirVariable); directory != nullptr) {
     config.backup_dir = directory;
   }
@@ -256,8 +247,9 @@ Result<Config> ReadConfig(const std::string& path, const std::vector<std::string
   HF_RETURN_IF_ERROR(ApplyDefaultsVariable(table));
   if (!path.empty()) {
     const Status status = auth::ReadSettingsFile(
-        path, config.identities,
-        [&](const std::string& key, const std::string& text) { return table.Set(key, text); });
+        path, config.identities, [&](const std::string& key, const std::string& text) {
+          return SetValue(table, key, text);
+        });
     if (!status.ok()) {
       return status.error();
     }
@@ -342,8 +334,7 @@ Status CheckConfig(const Config& config) {
                            "gossip requires both gossip.listen and gossip.key_file");
   }
   return core::First({CheckMemberSettings(config), CheckNode(config), CheckRegion(config),
-                      CheckAnonymousRights(config), CheckDiskSettings(config),
-                      CheckInitialLevel(config, "initial_feature_level")});
+                      CheckAnonymousRights(config), CheckDiskSettings(config)});
 }
 
 std::string PrintConfig(const Config& config) {
@@ -361,14 +352,6 @@ std::string PrintConfig(const Config& config) {
 
 log::Level LogLevelOf(const Config& config) {
   return log::ParseLevel(config.log_level).value_or(log::Level::kInfo);
-}
-
-std::uint32_t InitialLevelOf(const Config& config) {
-  if (config.initial_feature_level == "latest") {
-    return core::kFeatureLevelMax;
-  }
-  const std::uint64_t level = ParseCount(config.initial_feature_level).value_or(0);
-  return level <= core::kFeatureLevelMax ? static_cast<std::uint32_t>(level) : 0;
 }
 
 }  // namespace holdfast::server

@@ -27,7 +27,6 @@ struct Config {
   bool anonymous_any_address = false;
   bool local_admin = false;
   bool reload_identities = false;
-  std::string initial_feature_level = "1";  // A number, or "latest".
   std::string log_level = "info";
   std::string audit_log;
   bool audit_renewals = false;
@@ -138,8 +137,5 @@ Status CheckConfig(const Config& config);
 std::string PrintConfig(const Config& config);
 
 log::Level LogLevelOf(const Config& config);
-
-// Returns the feature level of a new log, or 0 if the setting is invalid.
-std::uint32_t InitialLevelOf(const Config& config);
 
 }  // namespace holdfast::server

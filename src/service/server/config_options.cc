@@ -46,10 +46,6 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
   table.Boolean("reload_identities", config.reload_identities,
                 "Applies changed [[identity]] tables without a restart. An identity whose token "
                 "file is missing has no token until it appears.");
-  table.Text("initial_feature_level", config.initial_feature_level,
-             "The feature level at which a new log starts: a number, or latest for the highest one "
-             "that this release supports. It never changes an existing log. The environment "
-             "variable HOLDFAST_INITIAL_FEATURE_LEVEL replaces the default.");
   table.Text("log_level", config.log_level,
              "The lowest level that is logged: debug, info, warning or error.");
   table.Text("audit_log", config.audit_log,

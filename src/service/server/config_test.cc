@@ -67,15 +67,10 @@ token_file = "t"
   EXPECT_EQ(config->identities[1], (api::Identity{"reader", api::Role::kUser, {}, {"t"}, {}, {}}));
 }
 
-TEST_F(ConfigTest, TheInitialLevelIsANumberOrLatest) {
-  EXPECT_EQ(InitialLevelOf(Config()), 1U);
-  EXPECT_EQ(InitialLevelOf(Load("initial_feature_level = 3").value()), 3U);
-  EXPECT_EQ(InitialLevelOf(Load("initial_feature_level = 'latest'").value()),
-            core::kFeatureLevelMax);
-  for (const char* wrong : {"0", "1000", "-1", "4294967297", "''", "'newest'"}) {
-    EXPECT_EQ(Refused(std::string("initial_feature_level = ") + wrong).field,
-              "initial_feature_level");
-  }
+TEST_F(ConfigTest, TheInitialLevelThatEarlierReleasesWroteIsAccepted) {
+  EXPECT_TRUE(Load("initial_feature_level = 3").ok());
+  EXPECT_TRUE(Load("initial_feature_level = 'latest'").ok());
+  EXPECT_TRUE(ReadConfig("", {"initial-feature-level=latest"}).ok());
 }
 
 TEST_F(ConfigTest, FlagsOverrideTheFile) {

@@ -321,6 +321,7 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
     return ports;
   };
   engine::ReplicatedOptions options = OptionsOf(config, engine, hooks.access, hooks.telemetry);
+  options.member.upgrade_backup = std::move(hooks.upgrade_backup);
   options.check_leader = peers::CreateLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {
     Result<RegionSetup> region = RegionSetupOf(config);

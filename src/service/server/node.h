@@ -38,6 +38,7 @@ Status ReloadPeerNames(const ConfigSource& source, peers::PeerServer& peers);
 struct NodeHooks {
   AccessControl& access;
   const observe::Telemetry& telemetry;
+  engine::UpgradeBackupSource upgrade_backup;
   peers::ReplyCompleter complete_reply;
 };
 

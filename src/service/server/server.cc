@@ -45,7 +45,6 @@ engine::RunnerOptions RunnerOptionsOf(const Config& config) {
   options.engine.batch_bytes_max = config.batch_bytes;
   options.engine.admission = {.renewals_max = config.queue_max, .others_max = config.queue_max};
   options.engine.failover_grace = config.failover_grace;
-  options.engine.initial_level = InitialLevelOf(config);
   options.journal.segment_bytes = config.segment_bytes;
   options.tick = config.tick;
   options.snapshot_bytes = config.snapshot_bytes;
@@ -127,7 +126,7 @@ Status Server::Open() {
   }
   (void)access_->Reload();  // This saves the tokens. Refresh repeats and reports a failure.
   CheckMachine();
-  backup_schedule_ = StartBackupSchedule(config_, *files_, *runner_, *backups_);
+  backup_schedule_ = StartBackupSchedule(config_, *files_, *runner_, *backups_, upgrade_backup_);
   quota_.Start(*runner_);
   const Status gossips = config_.gossip_listen.empty() ? Status() : StartGossip();
   return gossips.ok() ? OpenFronts() : gossips;
@@ -153,7 +152,15 @@ Status Server::RenewCertificate() const {
 }
 
 void Server::CheckMachine() {
-  telemetry_->SetMachineHealth(monitor_.Check(audit_ == nullptr ? 0 : audit_->dropped()));
+  observe::MachineHealth health = monitor_.Check(audit_ == nullptr ? 0 : audit_->dropped());
+  if (upgrade_backup_.has_failed) {
+    health.alarms.push_back(
+        {"UPGRADE_BACKUP_FAILED",
+         "the backup that precedes the rise to the newest feature level has failed, so the rise "
+         "waits",
+         "check the free space and permissions of backup.dir; the log has the error"});
+  }
+  telemetry_->SetMachineHealth(std::move(health));
 }
 
 Status Server::StartGossip() {
@@ -192,10 +199,15 @@ Status Server::StartRunner() {
   front::BackupSender::Options backup_options{.directory = config_.data_dir};
   backup_options.free_bytes_min =
       std::min(backup_options.free_bytes_min, config_.disk_reserve_bytes);
+  engine::UpgradeBackupSource upgrade_backup;
+  if (!config_.backup_dir.empty()) {
+    upgrade_backup = [this] { return upgrade_backup_.state.load(); };
+  }
   if (config_.etcd_endpoints.empty()) {
     engine::RunnerOptions options = RunnerOptionsOf(config_);
     options.journal.created = clock_.Wall();
     options.observers = observers;
+    options.upgrade_backup = upgrade_backup;
     options.on_state = std::bind_front(&AccessControl::OnState, access_.get());
     auto runner = engine::EmbeddedRunner::Start(*files_, clock_, options);
     if (!runner.ok()) {
@@ -207,10 +219,10 @@ Status Server::StartRunner() {
         std::bind_front(journal::WriteBackup, std::ref(*files_), config_.data_dir));
     return {};
   }
-  Result<Node> node = StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine,
-                                {*access_, *telemetry_, [this](engine::Reply& reply) {
-                                   api::CompleteForStandby(quota_, reply);
-                                 }});
+  Result<Node> node =
+      StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine,
+                {*access_, *telemetry_, upgrade_backup,
+                 [this](engine::Reply& reply) { api::CompleteForStandby(quota_, reply); }});
   if (!node.ok()) {
     return node.error();
   }

@@ -22,6 +22,7 @@
 #include "service/observe/telemetry.h"
 #include "service/quota/coordinator_thread.h"
 #include "service/server/access_control.h"
+#include "service/server/backup_schedule.h"
 #include "service/server/config.h"
 #include "service/server/drain_monitor.h"
 #include "service/server/machine_monitor.h"
@@ -83,6 +84,7 @@ class Server {
   std::unique_ptr<observe::AuditLog> audit_;  // null without one
   std::unique_ptr<observe::Telemetry> telemetry_;
   quota::CoordinatorThread quota_;
+  UpgradeBackupProgress upgrade_backup_;
   rpc::Queue queue_;  // of the runner and its peers, so it goes after them
   std::unique_ptr<engine::Runner> runner_;
   std::unique_ptr<peers::PeerServer> peers_;    // null when embedded

@@ -56,7 +56,8 @@ bool CentralPools::HasRoomForAccount(NamespaceId id) const {
 }
 
 bool CentralPools::HasRoomForPreviousKeys(NamespaceId id, std::uint64_t added) const {
-  const std::uint64_t most = kPreviousKeysMax * (HasPeriods() ? kClosedPeriodsKept : 1);
+  const std::uint64_t most =
+      kPreviousKeysMax * (Follows(OldRule::kRoomForOnePastWindow) ? 1 : kClosedPeriodsKept);
   const Namespace& owner = namespaces_.At(id);
   return total_.previous_keys + added <= most &&
          !owner.ExceedsShare(owner.quota_use.previous_keys + added, most);
@@ -86,14 +87,31 @@ void CentralPools::Update(CentralPool& pool, Timestamp now, const Function& chan
 }
 
 void CentralPools::StartLedgerIfNeeded(CentralPool& pool, Timestamp now) {
-  if (HasPeriods() && pool.ledger == nullptr && pool.NeedsLedger()) {
+  if (!Follows(OldRule::kNewPoolHasNoLedger) && pool.ledger == nullptr && pool.NeedsLedger()) {
     Update(pool, now, [&] { StartLedger(pool, now); });
   }
 }
 
-void CentralPools::StartLedgers(Timestamp now) {
+void CentralPools::StartLedgers(Timestamp now, WallTime wall) {
   for (const auto& [name, pool] : pools_) {
     StartLedgerIfNeeded(*pool, now);
+    if (pool->ledger != nullptr) {
+      periods_since_ = SecondOf(wall);
+    }
+  }
+}
+
+// A converted table has the state time of the rise. State time stands still while the service is
+// down, so the estimate is late by any downtime since then. It is absent if no pool had usage in a
+// previous window of its own.
+void CentralPools::EstimatePeriodsSince(Timestamp now, WallTime wall) {
+  for (const auto& [name, pool] : pools_) {
+    if (pool->ledger != nullptr && !pool->ledger->closed.empty() &&
+        pool->ledger->closed.front().is_converted) {
+      const PeriodLedger::ClosedTable& table = pool->ledger->closed.front();
+      periods_since_ =
+          std::max({periods_since_, table.span.end, SecondOf(wall - (now - table.closed_at))});
+    }
   }
 }
 
@@ -137,7 +155,8 @@ void CentralPools::Change(CentralPool& pool, const LimitSpec& spec, bool on_dema
   Recount(pool, CountOfPools(on_demand), 0, 1);
   pool.on_demand = on_demand;
   // Callers that disagree about a pool on demand would cancel their debts with each request.
-  const bool is_downgrade = HasPeriods() && !on_demand && IsDowngrade(pool.meter.spec(), spec) &&
+  const bool is_downgrade = !Follows(OldRule::kPoolDowngradeKeepsDebt) && !on_demand &&
+                            IsDowngrade(pool.meter.spec(), spec) &&
                             !Planted(Bug::kDowngradeKeepsDebt);
   pool.meter.SetSpec(spec, now);
   if (is_downgrade) {
@@ -233,13 +252,14 @@ void CentralPools::ClosePeriod(CentralPool& pool, Timestamp now) {
 }
 
 bool CentralPools::KeepsPreviousWindow(const CentralPool& pool) const {
-  return HasUsage() && !pool.on_demand && pool.meter.spec().window != WindowKind::kNone;
+  return !Follows(OldRule::kNoPreviousWindow) && !pool.on_demand &&
+         pool.meter.spec().window != WindowKind::kNone;
 }
 
 WindowHistory::Shift CentralPools::AdvanceMeter(const CentralPool& pool, LimitMeter& meter,
                                                 WindowHistory& history, Timestamp now,
                                                 WallTime wall) const {
-  if (HasUsage()) {
+  if (!Follows(OldRule::kOverageIsNotCounted)) {
     meter.CountOverage();
   }
   return KeepsPreviousWindow(pool) ? history.Advance(meter, now, wall, pool.buckets.size() > 0)
@@ -302,7 +322,7 @@ void CentralPools::SetBucket(CentralPool& pool, const KeyDigest& digest, std::st
 
 void CentralPools::SetPlan(CentralPool& pool, const std::string& key,
                            const std::optional<KeyPlan>& plan, Timestamp now, WallTime wall) {
-  HF_CHECK(HasUsage() && !pool.on_demand && pool.meter.spec().per_key, "the pool can have plans");
+  HF_CHECK(!pool.on_demand && pool.meter.spec().per_key, "the pool can have plans");
   if (pool.ledger == nullptr) {
     return SetPlanOfMeter(pool, key, plan, now, wall);
   }
@@ -364,7 +384,8 @@ void CentralPools::SetPlanOfMeter(CentralPool& pool, const std::string& key,
   }
   const LimitMeter meter = planned->Advance(pool.meter.spec(), now, wall);
   if (const LimitSpec to = ApplyPlan(plan.value_or(KeyPlan{}), pool.meter.spec());
-      HasPeriods() && IsDowngrade(meter.spec(), to) && !Planted(Bug::kDowngradeKeepsDebt)) {
+      !Follows(OldRule::kPlanDowngradeKeepsDebt) && IsDowngrade(meter.spec(), to) &&
+      !Planted(Bug::kDowngradeKeepsDebt)) {
     planned->bucket.full_at =
         std::min(planned->bucket.full_at, meter.counter() + to.burst * kFinePerMilli);
   }
@@ -492,6 +513,9 @@ void CentralPools::Save(Saver& saver) const {
   for (const auto& [name, pool] : pools_) {
     pool->Save(saver, *feature_level_);
   }
+  if (StoresPeriodsSince(*feature_level_)) {
+    saver(periods_since_);
+  }
 }
 
 void CentralPools::Load(ArchiveReader& reader) {
@@ -505,6 +529,9 @@ void CentralPools::Load(ArchiveReader& reader) {
       return reader.Fail();
     }
     ScheduleSweep(Insert(std::move(pool)), sweep_at);
+  }
+  if (StoresPeriodsSince(*feature_level_)) {
+    reader(periods_since_);
   }
 }
 

@@ -15,8 +15,13 @@
 #include "service/core/central/forgotten_keys.h"
 #include "service/core/central/messages.h"
 #include "service/core/namespaces/namespaces.h"
+#include "service/core/old_rules.h"
 
 namespace holdfast::core {
+
+constexpr bool StoresPeriodsSince(std::uint32_t level) {
+  return level >= kBilledMarkLevel;
+}
 
 class CentralPools {
  public:
@@ -27,10 +32,19 @@ class CentralPools {
   explicit CentralPools(Namespaces& namespaces) : namespaces_(namespaces) {}
   // Call this before any other method. The level must outlive this object.
   void FollowFeatureLevel(const std::uint32_t* level) { feature_level_ = level; }
-  bool HasUsage() const { return *feature_level_ >= kPlansLevel; }
-  bool HasPeriods() const { return *feature_level_ >= kPeriodsLevel; }
-  // Call this when the level has reached kPeriodsLevel.
-  void StartLedgers(Timestamp now);
+  bool Follows(OldRule rule) const { return FollowsOldRule(rule, *feature_level_); }
+  // Call this when OldRule::kPoolsKeepWindows ends.
+  void StartLedgers(Timestamp now, WallTime wall);
+
+  // Returns the second at which existing pools got their ledgers, or 0 if none did. Until then,
+  // usage could be billed only from a key's previous window.
+  //
+  // Only a state of kBilledMarkLevel stores this. Below it the value is not replicated, and must
+  // affect no outcome: a node that has loaded such a snapshot has only an estimate.
+  std::int64_t periods_since() const { return periods_since_; }
+  void set_periods_since(std::int64_t second) { periods_since_ = second; }
+  // Call this after loading a state that lacks periods_since(), with the times of that state.
+  void EstimatePeriodsSince(Timestamp now, WallTime wall);
 
   const ByName& by_name() const { return pools_; }
   // Returns the number of buckets that have state, in all pools.
@@ -121,6 +135,7 @@ class CentralPools {
   ByName pools_;
   absl::btree_map<std::pair<Timestamp, std::uint64_t>, CentralPool*> by_sweep_time_;
   std::uint64_t last_number_ = 0;
+  std::int64_t periods_since_ = 0;
   QuotaUse total_;  // Of all namespaces, without what belongs to leased pools.
   ForgottenKeys forgotten_;
 };

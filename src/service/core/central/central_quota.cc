@@ -5,9 +5,7 @@
 #include <utility>
 
 #include "common/base/planted.h"
-#include "service/core/central/mistakes.h"
 #include "service/core/central/pool_reader.h"
-#include "service/core/central/wait_rule.h"
 
 namespace holdfast::core {
 namespace {
@@ -59,45 +57,8 @@ Status CentralQuota::Admit(NamespaceId id, const SetCentralPool& /*command*/) co
   return leased_.CheckLocal(id);
 }
 
-Status CentralQuota::Admit(NamespaceId id, const TakeTokens& command) const {
-  const Status is_local = leased_.CheckLocal(id);
-  return !is_local.ok() || pools_.HasUsage() || command.AddedFieldsLevel() == 0
-             ? is_local
-             : FindMistakeInTake(id, command);
-}
-
-Status CentralQuota::Admit(NamespaceId id, const SetKeyPlans& command) const {
-  return (command.AddedFieldsLevel() == kPeriodsLevel ? pools_.HasPeriods() : pools_.HasUsage())
-             ? Status()
-             : FindPlanMistake(command,
-                               CheckPlanChanges(pools_.Find(id, command.pool), command, 0));
-}
-
-// There are no plans yet, so the definitions of the pools decide.
-Status CentralQuota::FindMistakeInTake(NamespaceId id, const TakeTokens& command) const {
-  WaitRule rule;
-  for (auto line = command.lines.begin(); line != command.lines.end(); ++line) {
-    const CentralPool* pool = pools_.Find(id, line->pool);
-    if (pool == nullptr && !line->definition.has_value()) {
-      return NoCentralPoolError(line->pool);
-    }
-    const bool is_defined_by_line =
-        pool == nullptr || (pool->on_demand && line->definition.has_value());
-    const LimitSpec& spec = is_defined_by_line ? *line->definition : pool->meter.spec();
-    BucketChange change;
-    change.Add(line->action, line->cost);
-    const TakeVerdict mistake = FindMistake(spec, !line->key.empty(), change);
-    if (mistake != TakeVerdict::kOk && !(spec.shadow && IsWaivedInShadowMode(mistake))) {
-      return TakeMistakeError(mistake, line->pool, spec);
-    }
-    rule.Add(spec, line->key);
-    if (line + 1 == command.lines.end() || line[1].group != line->group) {
-      if (!std::exchange(rule, {}).IsMet() && line->wait > Duration{}) {
-        return TakeMistakeError(TakeVerdict::kWaitForbidden, line->pool, spec);
-      }
-    }
-  }
-  return {};
+Status CentralQuota::Admit(NamespaceId id, const TakeTokens& /*command*/) const {
+  return leased_.CheckLocal(id);
 }
 
 CentralPoolSet CentralQuota::Run(Context& context, const Origin& from,

@@ -30,9 +30,6 @@ class CentralQuota final : public Part {
   // has been spent.
   Status Admit(NamespaceId id, const SetCentralPool& command) const;
   Status Admit(NamespaceId id, const TakeTokens& command) const;
-  // This and the method for takes also reject the mistakes in a command that needs a higher
-  // feature level. A single server would otherwise raise it for a command that does nothing.
-  Status Admit(NamespaceId id, const SetKeyPlans& command) const;
 
   CentralPoolView Answer(const Look& look, const DescribeCentralPool& query) const;
   CentralPoolsView Answer(const Look& look, const ListCentralPools& query) const;
@@ -52,7 +49,6 @@ class CentralQuota final : public Part {
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
-  Status FindMistakeInTake(NamespaceId id, const TakeTokens& command) const;
   // Returns the line's pool, after creating or changing it as its definition says, or else null.
   CentralPool* FindOrDefine(const Context& context, NamespaceId id, const TakeLine& line);
 

@@ -277,11 +277,6 @@ TEST_F(CentralQuotaTest, ListsPoolsPageByPage) {
   ASSERT_EQ(list("a/2").pools.size(), 1U);
 }
 
-TEST(CentralQuotaLevel, IsRefusedBelowLevelFive) {
-  const Machine machine(CentralQuota::kFirstLevel - 1);
-  EXPECT_EQ(machine.Admit({"tester", "default", TakeTokens{{{"p"}}}}).error().field, "level");
-}
-
 TEST(LimitSpecCheck, NamesTheField) {
   LimitSpec window_with_burst = WindowOf(1, WindowKind::kMonth);
   window_with_burst.burst = kOneToken;

@@ -246,6 +246,11 @@ void ArchiveAdded(A& a, KeyUsageView& v, std::uint32_t level) {
       a(usage.credited, usage.closed);
     }
   }
+  if (level >= kBilledMarkLevel) {
+    for (KeyUsage& usage : v.keys) {
+      a(usage.maybe_billed);
+    }
+  }
 }
 template <typename S>
 void Show(S& s, const KeyUsageView& v) {
@@ -271,6 +276,9 @@ void ArchiveAdded(A& a, CentralPoolView& v, std::uint32_t level) {
     if (v.usage.has_value()) {
       a(v.usage->credited, v.usage->closed);
     }
+  }
+  if (level >= kBilledMarkLevel && v.usage.has_value()) {
+    a(v.usage->maybe_billed);
   }
 }
 template <typename S>

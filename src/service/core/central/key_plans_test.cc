@@ -290,25 +290,10 @@ TEST_F(KeyPlansTest, EveryTokenBucketOfAGroupPaysAtItsTurn) {
   EXPECT_EQ(Usage("all").current.used, 0U);
 }
 
-TEST_F(CentralQuotaTest, BelowTheLevelOfPlansNothingNewIsCountedOrAdmitted) {
+TEST_F(CentralQuotaTest, BelowTheLevelOfPlansNothingNewIsCounted) {
   const LimitSpec spec = WindowOf(10, WindowKind::kMonth);
   Set(spec);
   EXPECT_EQ(Take(35, "k", TakeAction::kCharge).used, 20 * kOneToken);
-  const TakeLine waits{.pool = "p", .key = "k", .wait = Seconds(1)};
-  const TakeLine refund{.pool = "p", .key = "k", .action = TakeAction::kRefund, .window = 0};
-  for (const CommandBody& body : std::vector<CommandBody>{
-           TakeTokens{{waits}}, TakeTokens{{refund}}, SetKeyPlans{"p", {{"k"}}},
-           SetCentralPool{"p", spec, true}, SetCentralPool{"p", WindowOf(0, WindowKind::kMonth)}}) {
-    EXPECT_EQ(machine_->Admit({"tester", "default", body}).error().field, "level");
-  }
-  // A single server asks this before it raises the level.
-  for (const auto& [body, field] : std::vector<std::pair<CommandBody, std::string>>{
-           {TakeTokens{{waits}}, "wait"},
-           {TakeTokens{{{.pool = "missing", .wait = Seconds(1)}}}, "pool"},
-           {TakeTokens{{refund}}, "action"},
-           {SetKeyPlans{"missing", {{"k"}}}, "pool"}}) {
-    EXPECT_EQ(machine_->AdmitAt(kPlansLevel, {"tester", "default", body}).error().field, field);
-  }
   wall_ += days(31);
   EXPECT_FALSE(Describe("p", "k").usage->previous.has_value());
   Apply(SetFeatureLevel{kPlansLevel});

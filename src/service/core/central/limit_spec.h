@@ -30,6 +30,8 @@ inline constexpr Duration kTurnWaitMax = std::chrono::hours(24);
 inline constexpr std::uint32_t kPlansLevel = 6;
 // The feature level of closed periods (R15), and of the rules for debts in R3 and D1.
 inline constexpr std::uint32_t kPeriodsLevel = 7;
+// The feature level that stores when closed periods began.
+inline constexpr std::uint32_t kBilledMarkLevel = 8;
 // The closed periods that a key keeps. The service may keep this many times kPreviousKeysMax keys.
 inline constexpr std::uint32_t kClosedPeriodsKept = 3;
 

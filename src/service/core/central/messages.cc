@@ -87,7 +87,18 @@ std::uint32_t TokensTaken::AddedFieldsLevel() const {
   return std::any_of(results.begin(), results.end(), is_new) ? kPlansLevel : 0;
 }
 
-std::uint32_t CentralPoolView::AddedFieldsLevel() const {
+std::uint32_t KeyUsageView::AddedFieldsLevel(std::uint32_t reader_level) const {
+  if (reader_level >= kBilledMarkLevel &&
+      std::ranges::any_of(keys, [](const KeyUsage& usage) { return usage.maybe_billed > 0; })) {
+    return kBilledMarkLevel;
+  }
+  return has_periods ? kPeriodsLevel : 0;
+}
+
+std::uint32_t CentralPoolView::AddedFieldsLevel(std::uint32_t reader_level) const {
+  if (reader_level >= kBilledMarkLevel && usage.has_value() && usage->maybe_billed > 0) {
+    return kBilledMarkLevel;
+  }
   static_assert(kQuotaShareLevel == kPeriodsLevel);
   if (has_periods || (bucket.has_value() && bucket->is_over_share)) {
     return kPeriodsLevel;
@@ -95,10 +106,10 @@ std::uint32_t CentralPoolView::AddedFieldsLevel() const {
   return usage.has_value() || plans > 0 || store_keys ? kPlansLevel : 0;
 }
 
-std::uint32_t CentralPoolsView::AddedFieldsLevel() const {
+std::uint32_t CentralPoolsView::AddedFieldsLevel(std::uint32_t reader_level) const {
   std::uint32_t level = 0;
   for (const CentralPoolView& pool : pools) {
-    level = std::max(level, pool.AddedFieldsLevel());
+    level = std::max(level, pool.AddedFieldsLevel(reader_level));
   }
   return level;
 }

@@ -15,6 +15,7 @@
 #include "service/core/central/key_digest.h"
 #include "service/core/central/limit_spec.h"
 #include "service/core/facts.h"
+#include "service/core/limits.h"
 #include "service/core/terms.h"
 
 namespace holdfast::core {
@@ -60,8 +61,7 @@ struct SetKeyPlans {
   static constexpr CommandFacts kFacts{.name = "set_key_plans",
                                        .at_agent = AtAgent::kRefuse,
                                        .caller_holds = Held::kNothing,
-                                       .takes_space = true,
-                                       .first_level = kPlansLevel};
+                                       .takes_space = true};
   std::string pool;
   std::vector<PlanChange> changes;
   WallTime stamp{};  // The engine sets it, as for TakeTokens.
@@ -189,8 +189,7 @@ struct ListCentralPools {
 };
 
 struct ListKeyUsage {
-  static constexpr QueryFacts kFacts{
-      .name = "list_key_usage", .at_agent = AtAgent::kRefuse, .first_level = kPlansLevel};
+  static constexpr QueryFacts kFacts{.name = "list_key_usage", .at_agent = AtAgent::kRefuse};
   std::string name_space;
   std::string pool;
   std::uint32_t page_size = 0;       // 0 means 100.
@@ -223,6 +222,9 @@ struct KeyUsage {
   // These two exist only in a pool that has periods (R15).
   MilliTokens credited = 0;  // That of the open period. See ClosedPeriod.
   std::vector<ClosedPeriod> closed{};
+  // How many of the first closed periods ended before the pool had any. They were shown only as the
+  // previous window then, and may have been billed from it.
+  std::uint32_t maybe_billed = 0;
 };
 
 struct KeyUsageView {
@@ -231,7 +233,7 @@ struct KeyUsageView {
   bool more = false;  // The next page starts after the last of `keys`.
   bool has_periods = false;
 
-  std::uint32_t AddedFieldsLevel() const { return has_periods ? kPeriodsLevel : 0; }
+  std::uint32_t AddedFieldsLevel(std::uint32_t reader_level = kFeatureLevelMax) const;
 };
 
 struct CentralPoolView {
@@ -249,14 +251,14 @@ struct CentralPoolView {
   bool has_periods = false;
   bool has_lost_periods = false;  // There was no room for one of the periods that it should have.
 
-  std::uint32_t AddedFieldsLevel() const;
+  std::uint32_t AddedFieldsLevel(std::uint32_t reader_level = kFeatureLevelMax) const;
 };
 
 struct CentralPoolsView {
   std::vector<CentralPoolView> pools;
   bool more = false;  // The next page starts after the last of `pools`.
 
-  std::uint32_t AddedFieldsLevel() const;
+  std::uint32_t AddedFieldsLevel(std::uint32_t reader_level = kFeatureLevelMax) const;
 };
 
 // These validate a message without looking at the state.

@@ -10,7 +10,7 @@ Error NoClosedPeriodsError(const std::string& pool) {
   return Error{ErrorCode::kUnsupported,
                "the pool " + pool +
                    " keeps no closed periods: that needs a permanent pool with windows of a day "
-                   "or more, and `holdfast feature-level 7`",
+                   "or more",
                "closed", "only for a pool with closed periods"};
 }
 

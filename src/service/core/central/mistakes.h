@@ -1,5 +1,4 @@
-// The errors for callers' mistakes about central pools. A command can meet them before it is
-// journaled, or when it is applied.
+// The errors for callers' mistakes about central pools.
 #pragma once
 
 #include <string>

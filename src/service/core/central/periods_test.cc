@@ -269,14 +269,55 @@ TEST_F(PeriodsUpgradeTest, ThePreviousWindowBecomesTheFirstClosedPeriod) {
                                      PeriodOf(Dates(3, 1, 4, 1), 100, 2)}));
 }
 
-TEST_F(PeriodsUpgradeTest, KeepingTheStartDayNeedsTheLevel) {
+TEST_F(PeriodsUpgradeTest, PeriodsThatEndedBeforeTheRiseAreMarkedAsMaybeBilled) {
   SetMonthlyPool();
-  const auto change = [](const char* pool) {
-    return Command{"tester", "default", SetKeyPlans{pool, {{"k", LimitOf(1), true}}}};
-  };
-  EXPECT_EQ(machine_->Admit(change("p")).error().field, "level");
-  EXPECT_TRUE(machine_->AdmitAt(kPeriodsLevel, change("p")).ok());
-  EXPECT_EQ(machine_->AdmitAt(kPeriodsLevel, change("missing")).error().field, "pool");
+  Plan(LimitOf(1000, 15), "planned");
+  Take(10);
+  Take(10, "planned");
+  // No request has noticed that these windows have ended, but reads show them as previous.
+  SetDate(3, 2);
+  ASSERT_EQ(Usage().previous.value().used, 10 * kOneToken);
+  Apply(SetFeatureLevel{kPeriodsLevel});
+  EXPECT_EQ(Usage().maybe_billed, 1U);
+  Apply(machine_->PlanRise(kFeatureLevelMax));
+  machine_ = Copy();
+  Take(1);
+  Take(1, "planned");
+  SetDate(4, 2);
+  for (const char* key : {"k", "planned"}) {
+    EXPECT_EQ(Usage(key).closed.size(), 2U) << key;
+    EXPECT_EQ(Usage(key).maybe_billed, 1U) << key;
+  }
+}
+
+TEST_F(PeriodsUpgradeTest, NodesAgreeOnTheMarkAlthoughOneHasRestartedAtLevelSeven) {
+  SetMonthlyPool();
+  Take(10);
+  SetDate(3, 2);
+  Take(1);
+  Apply(SetFeatureLevel{kPeriodsLevel});
+  SetDate(3, 9);  // The service was down for a week.
+  Take(1);
+  const std::unique_ptr<Machine> restarted = Copy();
+  const SetFeatureLevel rise = restarted->PlanRise(kFeatureLevelMax);
+  ASSERT_NE(rise.periods_since, machine_->PlanRise(kFeatureLevelMax).periods_since);
+  Apply(SetFeatureLevel(rise));
+  restarted->Apply({index_, 1, now_, wall_, {{"tester", "default", rise}}}, applied_);
+  EXPECT_EQ(restarted->Digest(), machine_->Digest());
+  SetDate(4, 2);
+  EXPECT_EQ(Usage().closed.size(), 2U);
+  EXPECT_EQ(Usage().maybe_billed, 1U);
+}
+
+TEST_F(PeriodsTest, ALogThatHasAlwaysHadPeriodsMarksNone) {
+  SetMonthlyPool();
+  Take(10);
+  SetDate(3, 2);
+  Take(1);
+  machine_ = Copy();
+  Apply(machine_->PlanRise(kFeatureLevelMax));
+  EXPECT_EQ(Usage().closed.size(), 1U);
+  EXPECT_EQ(Usage().maybe_billed, 0U);
 }
 
 }  // namespace

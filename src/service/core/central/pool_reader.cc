@@ -121,6 +121,9 @@ KeyUsage PoolReader::UsageOf(const KeyDigest& digest, const Key& key) const {
   std::erase_if(usage.closed, [this](const ClosedPeriod& period) {
     return std::abs(SecondOf(wall_) - period.span.end) < kClosingSeconds;
   });
+  usage.maybe_billed = static_cast<std::uint32_t>(std::ranges::count_if(
+      usage.closed,
+      [this](const ClosedPeriod& period) { return period.span.end <= pools_.periods_since(); }));
   if (key.previous_limit.has_value() && !now.window.empty()) {
     usage.previous = {key.state.previous, *key.previous_limit,
                       key.previous_span.empty() ? key.meter.PreviousWindow() : key.previous_span};

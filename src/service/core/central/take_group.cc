@@ -155,7 +155,7 @@ bool TakeGroup::DecideBucket(Bucket& bucket, bool is_wait_forbidden) {
 }
 
 void TakeGroup::Store(Bucket& bucket, Duration turn_after, Timestamp now) {
-  if (turn_after > Duration{} && pools_.HasPeriods()) {
+  if (turn_after > Duration{} && !pools_.Follows(OldRule::kTurnsDropCharges)) {
     bucket.pool->last_turn_at = std::max(bucket.pool->last_turn_at, now + turn_after);
   }
   StoreCount(bucket, turn_after, now);

@@ -162,10 +162,7 @@ struct DescribeRegions : AboutRegions {
       .name = "describe_regions", .at_agent = AtAgent::kRefuse, .in_namespace = false};
   // Leaves out the regions, domains and aliases. Leaders probe each other with this.
   bool brief = false;
-  // Asks for RegionsView::details. A build below kDetailsLevel can decode neither this flag nor the
-  // details, so a node clears the flag before it forwards the query to such a leader.
-  bool detailed = false;
-  static constexpr std::uint32_t kDetailsLevel = 5;
+  bool detailed = false;  // Asks for RegionsView::details.
 };
 
 // A domain that is active in this region's log.
@@ -252,11 +249,8 @@ struct RegionsView {
 
 // The dry run of a move. It goes to the region that owns the domain.
 struct PlanMove : AboutRegions {
-  static constexpr QueryFacts kFacts{.name = "plan_move",
-                                     .at_agent = AtAgent::kRefuse,
-                                     .for_admins = true,
-                                     .in_namespace = false,
-                                     .first_level = 5};
+  static constexpr QueryFacts kFacts{
+      .name = "plan_move", .at_agent = AtAgent::kRefuse, .for_admins = true, .in_namespace = false};
   std::string domain;
   std::string region;  // The region that would get the domain.
 };

@@ -103,11 +103,6 @@ TEST_F(IdentitiesTest, SettingOneRightKeepsTheOthers) {
             (IdentityRights{.namespaces = {"payments"}, .scripts = false}));
 }
 
-TEST_F(IdentitiesTest, AChangeNeedsLevelSeven) {
-  EXPECT_EQ(Machine(6).Admit({"admin", "", ChangeIdentity{kAdd, "a"}}).error().code,
-            ErrorCode::kUnsupported);
-}
-
 TEST_F(IdentitiesTest, TheTokensOfAnIdentityAreLimited) {
   for (std::size_t i = 0; i <= kTokensPerIdentityMax; ++i) {
     EXPECT_EQ(Change({kAddOrUpdate, "a", {}, {Hash(i)}}),

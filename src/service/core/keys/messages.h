@@ -23,13 +23,10 @@ inline constexpr std::size_t kKeyValueBytesMax = 2048;
 inline constexpr Duration kKeyTtlMin = Millis(100);
 // No policy allows a longer expiry.
 inline constexpr Duration kKeyTtlMax = 365 * Seconds(86'400);
-// A key without an expiry gets this, unless its namespace allows endless locks. It is also the
-// longest expiry below kKeyExtensionsLevel.
+// A key without an expiry gets this, unless its namespace allows endless locks.
 inline constexpr Duration kKeyTtlDefault = Seconds(86'400);
 // An endless lock is a lease of this length, so it needs no rules of its own.
 inline constexpr Duration kKeyTtlEndless = 100 * kKeyTtlMax;
-// Longer expiries, messages, counters, FlushKeys and ScanKeys came with this feature level.
-inline constexpr std::uint32_t kKeyExtensionsLevel = 5;
 inline constexpr std::size_t kMessagesAtOnceMax = 16;
 // Each message carries the names of all keys of its change, which may have this many bytes.
 inline constexpr std::size_t kMessageKeyBytesMax = 4096;
@@ -143,10 +140,8 @@ struct AllotToken {
 // Ends the Redis locks of a namespace, in the order of their names. One command does a bounded
 // amount of work, and its outcome says where the next one continues.
 struct FlushKeys {
-  static constexpr CommandFacts kFacts{.name = "flush_keys",
-                                       .at_agent = AtAgent::kForward,
-                                       .caller_holds = Held::kNothing,
-                                       .first_level = kKeyExtensionsLevel};
+  static constexpr CommandFacts kFacts{
+      .name = "flush_keys", .at_agent = AtAgent::kForward, .caller_holds = Held::kNothing};
   std::string from;  // This is the first name to look at.
 
   static const std::string* Subject() { return nullptr; }
@@ -187,8 +182,7 @@ struct ReadKeys {
 
 // Lists one page of the names of Redis locks, in their order.
 struct ScanKeys {
-  static constexpr QueryFacts kFacts{
-      .name = "scan_keys", .at_agent = AtAgent::kForward, .first_level = kKeyExtensionsLevel};
+  static constexpr QueryFacts kFacts{.name = "scan_keys", .at_agent = AtAgent::kForward};
   std::string name_space;
   // Only names that begin with one of these are listed. They are sorted, and none begins with
   // another.

@@ -10,13 +10,9 @@
 namespace holdfast::core {
 namespace {
 
-// From this feature level on, a dropped waiter is remembered as refused, and not as cancelled. Its
-// retry then learns the cause, by which a client decides whether to queue again.
-constexpr std::uint32_t kCancelCausesLevel = 6;
-
 RecordKind KindOfCancelled(const Context& context) {
-  return context.feature_level >= kCancelCausesLevel ? RecordKind::kCancelledOnRequest
-                                                     : RecordKind::kCancelled;
+  return context.Follows(OldRule::kCancelHidesCause) ? RecordKind::kCancelled
+                                                     : RecordKind::kCancelledOnRequest;
 }
 
 // Whoever wants to cancel a request names its resource and owner.
@@ -243,8 +239,10 @@ void Locks::RemoveWaiter(Context& context, Slot slot, RefusalCode refusal, Cause
   Refused refused = Refuse(context, refusal, waiter.resource, waiter.record);
   refused.cause = cause;
   --refused.queue_length;  // it has left
+  // A dropped waiter is remembered as refused. Its retry then learns the cause, by which a client
+  // decides whether to queue again.
   if (refusal == RefusalCode::kCancelled &&
-      (cause == Cause::kCancelled || context.feature_level < kCancelCausesLevel)) {
+      (cause == Cause::kCancelled || context.Follows(OldRule::kDroppedWaiterLooksCancelled))) {
     record.kind = KindOfCancelled(context);
   }
   requests_.Touch(context, waiter.record);

@@ -107,8 +107,8 @@ Result<Share> MakeShare(std::optional<std::uint64_t> limit, std::optional<std::u
                static_cast<std::uint32_t>(permits.value_or(1))};
 }
 
-std::uint32_t ResourceView::AddedFieldsLevel(std::uint32_t reader_level) const {
-  if (last_success.has_value() && reader_level >= kCalendarLevel) {
+std::uint32_t ResourceView::AddedFieldsLevel() const {
+  if (last_success.has_value()) {
     return kCalendarLevel;
   }
   return LevelIfShared(sharing.has_value() ||

@@ -319,8 +319,7 @@ struct Describe {
   const std::string* Subject() const { return &resource; }
 };
 struct ListHolders {
-  static constexpr QueryFacts kFacts{
-      .name = "list_holders", .at_agent = AtAgent::kForward, .first_level = kSharedLocksLevel};
+  static constexpr QueryFacts kFacts{.name = "list_holders", .at_agent = AtAgent::kForward};
   std::string name_space;
   std::string resource;
   std::uint32_t page_size = 0;  // 0 means 100.
@@ -395,7 +394,7 @@ struct ResourceView {
   std::vector<HolderView> holders = {};      // Only Describe fills it, and only for a shared lock.
   std::optional<RunView> last_success = {};  // Only Describe fills it.
 
-  std::uint32_t AddedFieldsLevel(std::uint32_t reader_level = kCalendarLevel) const;
+  std::uint32_t AddedFieldsLevel() const;
 };
 
 struct HoldersView {

@@ -20,6 +20,12 @@ template <typename A>
 void Archive(A& a, SetFeatureLevel& c) {
   a(c.level);
 }
+template <typename A>
+void ArchiveAdded(A& a, SetFeatureLevel& c, std::uint32_t level) {
+  if (level >= kBilledMarkLevel) {
+    a(c.periods_since);
+  }
+}
 template <typename S>
 void Show(S& s, const SetFeatureLevel& c) {
   s("level", c.level);
@@ -72,7 +78,7 @@ template <typename A>
 void Archive(A& a, CountsView& v) {
   a(v.resources, v.holds, v.waiters, v.sessions, v.request_ids, v.last_token, v.time,
     v.feature_level, v.expiry_lag, v.grants_blocked_for);
-  // Agents of 0.1.0 get this view too, and refuse trailing bytes. Its nodes never ask for it.
+  // Only the response to another node has this field.
   if (A::kReading || v.feature_level_max != 0) {
     a.Later(v.feature_level_max);
   }

@@ -16,7 +16,7 @@ Status Check(const SetFeatureLevel& command) {
                      "; upgrade to a newer release",
                  "level", "1 to " + std::to_string(kFeatureLevelMax)};
   }
-  return CheckRange(command.level, 1, kFeatureLevelMax, "level");
+  return CheckRange(command.level, 0, kFeatureLevelMax, "level");
 }
 
 Status Check(const RecoverState& command) {

@@ -7,6 +7,7 @@
 
 #include "common/base/time.h"
 #include "holdfast/result.h"
+#include "service/core/central/limit_spec.h"
 #include "service/core/facts.h"
 #include "service/core/terms.h"
 
@@ -23,15 +24,20 @@ struct EpochStart {
   const std::string* Scope() const { return nullptr; }
 };
 
+// Only the engine logs this command. A client that sends it just learns whether the level has been
+// reached, and 0 always has.
 struct SetFeatureLevel {
   static constexpr CommandFacts kFacts{.name = "set_feature_level",
                                        .at_agent = AtAgent::kForward,
                                        .caller_holds = Held::kNothing,
                                        .in_namespace = false};
   std::uint32_t level = 0;
+  // The leader's CentralPools::periods_since(), which the rise to level 8 makes replicated state.
+  std::int64_t periods_since = 0;
 
   const std::string* Subject() const { return nullptr; }
   const std::string* Scope() const { return nullptr; }
+  std::uint32_t AddedFieldsLevel() const { return periods_since != 0 ? kBilledMarkLevel : 0; }
 };
 
 // What releases up to 98848d7 wrote after a recovery: tokens continue above the floor, and nothing
@@ -85,11 +91,8 @@ struct CountsView {
 // Asks the leader of a cluster to let another node lead. It is a query because it changes no state
 // and must not wait for the log.
 struct StepDown {
-  static constexpr QueryFacts kFacts{.name = "step_down",
-                                     .at_agent = AtAgent::kRefuse,
-                                     .for_admins = true,
-                                     .in_namespace = false,
-                                     .first_level = 5};
+  static constexpr QueryFacts kFacts{
+      .name = "step_down", .at_agent = AtAgent::kRefuse, .for_admins = true, .in_namespace = false};
   // Only the leader of this epoch steps down, and other nodes forward the request. With 0, the node
   // that is asked steps down if it leads.
   std::uint64_t epoch = 0;

@@ -13,9 +13,10 @@ bool IsInUse(const Namespace& entry) {
   return entry.holds > 0 || entry.waiters > 0 || entry.sessions > 0 || entry.others > 0;
 }
 
-Policy InitialPolicy(std::uint32_t feature_level) {
-  return feature_level >= kQuotaShareLevel ? Policy{.quota_share_percent = kNewQuotaSharePercent}
-                                           : Policy{};
+Policy InitialPolicy(const Context& context) {
+  return context.Follows(OldRule::kNamespaceHasWholeShare)
+             ? Policy{}
+             : Policy{.quota_share_percent = kNewQuotaSharePercent};
 }
 
 }  // namespace
@@ -44,8 +45,8 @@ Status Namespaces::Admit(NamespaceId /*id*/, const SetAlias& command) const {
   return command.target.empty() ? Status() : AdmitClosing(command.name);
 }
 
-// Below kStrictRulesLevel the command itself ignores lock-delays, so it must not reach the log. A
-// client retries UNAVAILABLE, and so waits for a short delay by itself.
+// The command would only respond that the namespace is not empty. A client retries UNAVAILABLE, and
+// so waits for a short delay by itself.
 Status Namespaces::AdmitClosing(const std::string& name) const {
   const NamespaceId id = Find(name);
   if (id == 0 || At(id).delays == 0 || Planted(Bug::kDeleteEndsLockDelay)) {
@@ -74,7 +75,7 @@ NamespaceChanged Namespaces::Run(Context& context, const Origin& /*from*/,
   switch (command.verb) {
     case NamespaceVerb::kCreate:
       return id != 0 ? NamespaceChanged{NamespaceResult::kExists, At(id).policy}
-                     : Create(command, InitialPolicy(context.feature_level));
+                     : Create(command, InitialPolicy(context));
     case NamespaceVerb::kSet: {
       if (id == 0) {
         return NamespaceChanged{NamespaceResult::kNotFound, {}};
@@ -127,7 +128,7 @@ bool Namespaces::IsEmpty(NamespaceId id, Timestamp now) const {
 }
 
 bool Namespaces::MayClose(const Context& context, NamespaceId id) const {
-  const bool delayed = At(id).delays > 0 && context.feature_level >= kStrictRulesLevel &&
+  const bool delayed = At(id).delays > 0 && !context.Follows(OldRule::kDeleteIgnoresLockDelay) &&
                        !Planted(Bug::kDeleteEndsLockDelay);
   return IsEmpty(id, context.now) && !delayed;
 }

@@ -104,7 +104,7 @@ class Namespaces final : public Part {
   // Counts the calls of SetPolicy that changed something. It is not a part of the state either.
   std::uint64_t policy_changes() const { return policy_changes_; }
   bool IsEmpty(NamespaceId id, Timestamp now) const;
-  // Whether a command may close it: it is empty and, from kStrictRulesLevel on, has no lock-delay.
+  // Whether a command may close it: it is empty, and has no lock-delay.
   bool MayClose(const Context& context, NamespaceId id) const;
   std::vector<NamespaceId> OfDomain(std::string_view domain) const;
   Aliases& aliases() { return aliases_; }

@@ -21,24 +21,10 @@ Policy Patched(Policy policy, const PolicyPatch& patch) {
   return policy;
 }
 
-void ResetFieldsAbove(std::uint32_t level, Policy& policy) {
+void ResetAddedFields(Policy& policy) {
   ForEachPolicyField(
-      [level](const auto& field, auto& value) {
-        value = field.level > level ? field.default_value : value;
-      },
+      [](const auto& field, auto& value) { value = field.level > 0 ? field.default_value : value; },
       policy);
-}
-
-FieldLevel LatestFieldOf(const PolicyPatch& patch) {
-  FieldLevel latest;
-  ForEachPolicyField(
-      [&latest](const auto& field, const auto& value) {
-        if (value.has_value() && field.level > latest.level) {
-          latest = {field.name, field.level};
-        }
-      },
-      patch);
-  return latest;
 }
 
 std::uint32_t FollowBitsOf(const Policy& policy) {

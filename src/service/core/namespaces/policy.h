@@ -30,9 +30,10 @@ struct Policy {
   bool operator==(const Policy&) const = default;
 };
 
-// From this feature level on, a new namespace starts with kNewQuotaSharePercent. The default of the
-// field remains 100, so that existing namespaces keep their behaviour and their stored form.
+// The feature level that added the share of a namespace to stored and sent messages.
 inline constexpr std::uint32_t kQuotaShareLevel = 7;
+// A new namespace starts with this. The default of the field is 100, because stored policies omit
+// it.
 inline constexpr std::uint32_t kNewQuotaSharePercent = 25;
 
 // Names the limit behind a refusal. `things` is what the namespace has too many of, like "plans".
@@ -50,15 +51,8 @@ struct PolicyPatch {
 // going to `advisory` without naming one sets it to 10 s.
 Policy Patched(Policy policy, const PolicyPatch& patch);
 
-// Gives their defaults to the fields that a log or a program at this feature level does not have.
-void ResetFieldsAbove(std::uint32_t level, Policy& policy);
-
-struct FieldLevel {
-  const char* name = "";
-  std::uint32_t level = 0;
-};
-// Returns the first of the patch's fields that need the highest feature level.
-FieldLevel LatestFieldOf(const PolicyPatch& patch);
+// Gives their defaults to the fields that the first stored form of a policy did not have.
+void ResetAddedFields(Policy& policy);
 
 // The feature levels at which fields were added begin here, and end with kLastPolicyLevel.
 inline constexpr std::uint32_t kFirstPolicyLevel = 5;

@@ -78,7 +78,7 @@ Outcome Quota::Run(Context& context, const Origin& from, const RenewQuota& comma
     return QuotaRefused{QuotaRefusal::kOver};
   }
   agent.last_principal = from.principal;
-  if (context.feature_level >= kStrictRulesLevel) {
+  if (!context.Follows(OldRule::kAgentIdHasNoOwner)) {
     agent.owner = from.principal;
   }
   for (const QuotaReceipt& receipt : command.receipts) {
@@ -171,7 +171,8 @@ bool Quota::OnTimer(Context& context, const Timer& timer) {
 }
 
 void Quota::Drain(Context& context) {
-  if (!pots_refill_ && context.feature_level >= kStrictRulesLevel && !context.grants_blocked) {
+  if (!pots_refill_ && !context.Follows(OldRule::kIdlePoolsNeverRefill) &&
+      !context.grants_blocked) {
     pots_refill_ = true;
     for (const auto& [key, slot] : pool_by_name_) {
       StartRefill(pools_[slot], context.now);

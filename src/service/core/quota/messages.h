@@ -223,10 +223,8 @@ struct ListPools {
 // Only the leader knows the agents' demand. A standby therefore forwards a DescribePool or
 // ListPools whose caller wants the usage in this form.
 struct ReadPoolUsage {
-  static constexpr QueryFacts kFacts{.name = "read_pool_usage",
-                                     .at_agent = AtAgent::kRefuse,
-                                     .nodes_only = true,
-                                     .first_level = 5};
+  static constexpr QueryFacts kFacts{
+      .name = "read_pool_usage", .at_agent = AtAgent::kRefuse, .nodes_only = true};
   std::string name_space;
   std::optional<DescribePool> describe = {};  // If this is not set, `list` counts.
   ListPools list = {};

@@ -208,7 +208,7 @@ class Quota final : public Part {
   absl::btree_map<std::uint64_t, Slot> agent_by_number_;
   // The agents whose leases still have to be freed.
   absl::btree_set<std::uint64_t> agents_to_free_;
-  bool pots_refill_ = false;  // They do from kStrictRulesLevel on.
+  bool pots_refill_ = false;  // They do once OldRule::kIdlePoolsNeverRefill has ended.
   std::uint64_t last_pool_ = 0;
   std::uint64_t last_agent_ = 0;
   // Shared by all offers, since an agent applies only rising epochs.

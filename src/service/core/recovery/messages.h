@@ -62,10 +62,8 @@ struct BlockLifted {
 };
 
 struct ListBlocks {
-  static constexpr QueryFacts kFacts{.name = "list_blocks",
-                                     .at_agent = AtAgent::kForward,
-                                     .in_namespace = false,
-                                     .first_level = 5};
+  static constexpr QueryFacts kFacts{
+      .name = "list_blocks", .at_agent = AtAgent::kForward, .in_namespace = false};
 
   static const std::string* Subject() { return nullptr; }
   static const std::string* Scope() { return nullptr; }

@@ -14,7 +14,6 @@ bool HoldsRedisLocks(std::string_view name) {
   return name == "default" || name.starts_with("redis-");
 }
 
-// The feature level is no limit here, because a Redis client can raise it by itself.
 Duration AllowedRedisExpiry(const Policy& policy) {
   return policy.hold_max > Duration{} ? std::min(policy.hold_max, policy.redis_ttl_max)
                                       : policy.redis_ttl_max;

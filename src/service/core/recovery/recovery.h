@@ -19,9 +19,6 @@
 
 namespace holdfast::core {
 
-// From this feature level on, LiftBlock can name a namespace of a domain.
-inline constexpr std::uint32_t kLiftPromotionBlockLevel = 6;
-
 class Recovery {
  public:
   explicit Recovery(Namespaces& namespaces) : namespaces_(namespaces) {}
@@ -29,8 +26,7 @@ class Recovery {
   // Starts the blocks. A block of an earlier recovery that lasts longer stays.
   void Begin(Timestamp now, const BeginRecovery& command);
   Outcome Run(Context& context, const Origin& from, const LiftBlock& command);
-  // A lift is journaled only while a block runs. So below kLiftPromotionBlockLevel no log gets this
-  // command unless it has a BeginRecovery already, and release 0.1.0 can read every other log.
+  // A lift is journaled only while a block runs.
   Status Admit(const Look& look, const std::string& principal, const LiftBlock& command) const;
   // An alias would pass a name's requests to a domain, which knows nothing of the name's block.
   Status Admit(const Look& look, const std::string& principal, const SetAlias& command) const;

@@ -142,11 +142,6 @@ TEST_P(RecoveryTest, TheBlockCanCoverTheRedisExpiriesThatPoliciesAllow) {
   EXPECT_EQ(short_blocks({.block_for_policy = true}), "");
 }
 
-TEST_P(RecoveryTest, APromotionBlockIsLiftedOnlyFromItsFeatureLevelOn) {
-  EXPECT_EQ(machine_->Admit({"admin", "", LiftBlock{"eu.books", "why"}}).error().code,
-            GetParam() < kLiftPromotionBlockLevel ? ErrorCode::kUnsupported : ErrorCode::kNotFound);
-}
-
 TEST_P(RecoveryTest, DeletingANamespaceOrRecoveringAgainDoesNotShortenItsBlock) {
   Recover();
   Apply(ChangeNamespace{NamespaceVerb::kDelete, "slow", {}});

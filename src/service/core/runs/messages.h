@@ -18,8 +18,7 @@ namespace holdfast::core {
 
 inline constexpr std::size_t kRunKeyBytesMax = 256;
 
-// The first feature level with calendar periods and ForgetRun. From it on, a job's last success is
-// also kept after it has expired.
+// The first feature level whose messages have calendar periods and a job's last success.
 inline constexpr std::uint32_t kCalendarLevel = 7;
 
 // Schedulers start jobs at whole minutes, each by its own clock. Periods therefore change half a
@@ -46,7 +45,7 @@ struct CallPeriod {
 };
 
 // Asks whether a job is done, and changes nothing. It is a command all the same, so that whatever
-// would prevent the record refuses the job before it runs: the feature level, the caller's rights,
+// would prevent the record refuses the job before it runs: the caller's rights,
 // the tenant's limit, or a full etcd.
 struct CheckRun {
   static constexpr CommandFacts kFacts{.name = "check_run",
@@ -84,10 +83,8 @@ struct RecordRun {
 };
 
 struct ForgetRun {
-  static constexpr CommandFacts kFacts{.name = "forget_run",
-                                       .at_agent = AtAgent::kForward,
-                                       .caller_holds = Held::kNothing,
-                                       .first_level = kCalendarLevel};
+  static constexpr CommandFacts kFacts{
+      .name = "forget_run", .at_agent = AtAgent::kForward, .caller_holds = Held::kNothing};
   std::string resource;
   std::string key;
   std::string reason = {};
@@ -129,8 +126,7 @@ struct RunForgotten {
 };
 
 struct ListRuns {
-  static constexpr QueryFacts kFacts{
-      .name = "list_runs", .at_agent = AtAgent::kForward, .first_level = kCalendarLevel};
+  static constexpr QueryFacts kFacts{.name = "list_runs", .at_agent = AtAgent::kForward};
   std::string name_space;
   std::string prefix = {};
   bool last_only = false;

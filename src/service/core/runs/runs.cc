@@ -89,12 +89,6 @@ RunForgotten Runs::Run(Context& context, const Origin& from, const ForgetRun& co
   return {true};
 }
 
-Status Runs::Admit(NamespaceId id, const ForgetRun& command) const {
-  return successes_.contains({id, command.resource, command.key})
-             ? Status()
-             : NoRecordError(command.resource, command.key);
-}
-
 RunsView Runs::Answer(const Look& look, const ListRuns& query) const {
   Position start{look.name_space, query.prefix, 0};
   if (const std::string_view from = query.from; !from.empty()) {
@@ -207,7 +201,7 @@ bool Runs::OnTimer(Context& context, const Timer& timer) {
   }
   const auto at = by_number_.at(timer.id);
   const auto& [id, resource, key] = at->first;
-  if (context.feature_level < kCalendarLevel || FindLast(id, resource) != at) {
+  if (context.Follows(OldRule::kExpiredRunIsForgotten) || FindLast(id, resource) != at) {
     Forget(context.timers, at);
     return true;
   }

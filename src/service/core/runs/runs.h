@@ -1,5 +1,5 @@
 // Remembers which runs of a lock's job have succeeded (I14). A period is a key too, which is made
-// from its start and its length. From kCalendarLevel on, the last record of a lock is kept for
+// from its start and its length. The last record of a lock is kept for
 // operators after it has expired. Not thread-safe; driven by Machine.
 #pragma once
 
@@ -27,8 +27,6 @@ class Runs final : public Part {
   Outcome Run(Context& context, const Origin& from, const CheckRun& command) const;
   Outcome Run(Context& context, const Origin& from, const RecordRun& command);
   RunForgotten Run(Context& context, const Origin& from, const ForgetRun& command);
-  // This keeps a mistyped key from raising the feature level of a single server.
-  Status Admit(NamespaceId id, const ForgetRun& command) const;
   RunsView Answer(const Look& look, const ListRuns& query) const;
   std::optional<RunView> ViewLastSuccess(const Look& look, const std::string& resource) const;
 

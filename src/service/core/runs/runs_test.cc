@@ -240,19 +240,6 @@ TEST_F(RunsTest, RecordsGoWithTheirNamespace) {
   EXPECT_FALSE(IsDone("migration-7"));
 }
 
-TEST_F(RunsTest, BothCommandsAndThePolicyNeedLevelSix) {
-  const Machine older(5);
-  PolicyPatch patch;
-  patch.runs_per_tenant = 5;
-  for (const CommandBody& body :
-       {CommandBody(CheckRun{"job", "a", Seconds(1)}),
-        CommandBody(RecordRun{"job", Hash128(""), "a", Seconds(1)}),
-        CommandBody(ChangeNamespace{NamespaceVerb::kSet, "default", patch})}) {
-    EXPECT_EQ(older.Admit({"", "default", body}).error().code, ErrorCode::kUnsupported);
-    EXPECT_TRUE(machine_->Admit({"", "default", body}).ok());
-  }
-}
-
 TEST(RunMessages, AnInvalidRequestNamesItsField) {
   const std::pair<CheckRun, const char*> cases[] = {
       {{"job"}, "key"},

@@ -42,20 +42,16 @@ std::uint64_t RetryMillis(const Decision& decision) {
 }
 
 // Returns the period of a token bucket, or the length of the decision's window.
-std::uint64_t PeriodSeconds(const Decision& decision, WallTime now) {
+std::uint64_t PeriodSeconds(const Decision& decision) {
   const core::LimitSpec& limit = decision.limit;
   if (limit.window == WindowKind::kNone || limit.window == WindowKind::kFixed) {
     return limit.period;
   }
-  // A server of release 0.2.0 does not name the window.
-  return decision.window.empty()
-             ? EstimateCalendarWindowSeconds(limit.window == WindowKind::kYear, limit.window_offset,
-                                             decision.reset_after, now)
-             : static_cast<std::uint64_t>(decision.window.end - decision.window.start);
+  return static_cast<std::uint64_t>(decision.window.end - decision.window.start);
 }
 
-void AddRateLimitFields(const LimitRequest& request, Decisions decisions, WallTime now,
-                        double jitter, HttpResponse& response) {
+void AddRateLimitFields(const LimitRequest& request, Decisions decisions, double jitter,
+                        HttpResponse& response) {
   std::vector<BucketHeaderState> buckets;
   buckets.reserve(decisions.size());
   for (std::size_t i = 0; i < decisions.size(); ++i) {
@@ -66,7 +62,7 @@ void AddRateLimitFields(const LimitRequest& request, Decisions decisions, WallTi
     BucketHeaderState& bucket = buckets.emplace_back(BucketHeaderState{
         .pool = decisions.size() > 1 ? request.prices[i].pool : std::string_view(),
         .tokens = decision.limit.tokens,
-        .period = PeriodSeconds(decision, now),
+        .period = PeriodSeconds(decision),
         .burst = decision.limit.burst,
         .is_window = decision.limit.window != WindowKind::kNone,
         .is_leased = decision.mode == limits::Mode::kLeased,
@@ -338,8 +334,7 @@ HttpResponse MistakeResponse(const LimitRequest& request, const limits::Price& p
 
 }  // namespace
 
-HttpResponse DescribeDecisions(const LimitRequest& request, Decisions decisions, WallTime now,
-                               double jitter) {
+HttpResponse DescribeDecisions(const LimitRequest& request, Decisions decisions, double jitter) {
   const std::size_t binding = limits::FindBindingPrice(request.prices, decisions);
   const Decision& decision = decisions[binding];
   HF_CHECK(decision.admitted || !limits::IsMistake(decision.reason), "a mistake is an error");
@@ -347,7 +342,7 @@ HttpResponse DescribeDecisions(const LimitRequest& request, Decisions decisions,
   HttpResponse response = decision.admitted
                               ? BeginAdmission(decisions, body)
                               : BeginRefusal(request, decisions, binding, jitter, body);
-  AddRateLimitFields(request, decisions, now, jitter, response);
+  AddRateLimitFields(request, decisions, jitter, response);
   if (request.from_proxy) {
     return ForProxy(request, std::move(response));
   }
@@ -370,7 +365,7 @@ HttpResponse MakeLimitResponse(const LimitRequest& request,
     return MistakeResponse(request, request.prices[*mistaken], (*decisions)[*mistaken]);
   }
   const bool is_refused = !std::ranges::all_of(*decisions, &Decision::admitted);
-  return DescribeDecisions(request, *decisions, WallNow(), is_refused ? RandomJitter() : 0);
+  return DescribeDecisions(request, *decisions, is_refused ? RandomJitter() : 0);
 }
 
 }  // namespace holdfast::http

@@ -18,10 +18,9 @@ namespace holdfast::http {
 HttpResponse MakeLimitResponse(const LimitRequest& request,
                                const Result<std::vector<limits::Decision>>& decisions);
 
-// Returns the response to decisions of which none is a mistake of the caller. `now` selects the
-// calendar window if a decision does not name it, and `jitter` is for limits::RetryAfterSeconds().
+// Returns the response to decisions of which none is a mistake of the caller. `jitter` is for
+// limits::RetryAfterSeconds().
 HttpResponse DescribeDecisions(const LimitRequest& request,
-                               std::span<const limits::Decision> decisions, WallTime now,
-                               double jitter);
+                               std::span<const limits::Decision> decisions, double jitter);
 
 }  // namespace holdfast::http

@@ -23,19 +23,13 @@ constexpr std::int64_t kDay = 86'400;
 constexpr LimitSpec kLease{.tokens = 500'000, .period = 1, .burst = 6'000'000};
 constexpr LimitSpec kOneADay{.tokens = 1000, .period = kDay, .burst = 1000};
 
-WallTime MidnightOf(int year, unsigned month, unsigned day) {
-  namespace chrono = std::chrono;
-  const chrono::sys_days date(chrono::year(year) / chrono::month(month) / chrono::day(day));
-  return WallTime(date.time_since_epoch());
-}
-
-HttpResponse Described(const Decision& decision, WallTime now = {}, double jitter = 0) {
-  return DescribeDecisions({.prices = {{"api"}}}, {&decision, 1}, now, jitter);
+HttpResponse Described(const Decision& decision, double jitter = 0) {
+  return DescribeDecisions({.prices = {{"api"}}}, {&decision, 1}, jitter);
 }
 
 HttpResponse DescribedList(const std::vector<limits::Price>& prices,
                            const std::vector<Decision>& decisions) {
-  return DescribeDecisions({.prices = prices, .lists_prices = true}, decisions, {}, 0);
+  return DescribeDecisions({.prices = prices, .lists_prices = true}, decisions, 0);
 }
 
 HttpResponse ResponseTo(const LimitRequest& request, const Result<Decision>& decision) {
@@ -57,11 +51,9 @@ Decision Refused(Reason reason, Duration retry_after) {
   return {.reason = reason, .mode = Mode::kCentral, .retry_after = retry_after, .limit = kOneADay};
 }
 
-std::string PolicyOf(Mode mode, const LimitSpec& limit, Duration reset_after = {},
-                     WallTime now = {}) {
+std::string PolicyOf(Mode mode, const LimitSpec& limit) {
   return std::string(
-      Described({.admitted = true, .mode = mode, .reset_after = reset_after, .limit = limit}, now)
-          .Field("RateLimit-Policy"));
+      Described({.admitted = true, .mode = mode, .limit = limit}).Field("RateLimit-Policy"));
 }
 
 nlohmann::json BodyOf(const HttpResponse& response) {
@@ -114,21 +106,6 @@ TEST(LimitResponse, StatesEveryRateInWholeNumbers) {
 TEST(LimitResponse, StatesTheLengthOfTheCurrentWindow) {
   LimitSpec limit{.tokens = 1'000'000, .period = 900, .window = WindowKind::kFixed};
   EXPECT_EQ(PolicyOf(Mode::kCentral, limit), R"("rate";q=1000;w=900)");
-  const auto days = [&](Duration reset_after, WallTime now) {
-    const std::string policy = PolicyOf(Mode::kCentral, limit, reset_after, now);
-    return std::stoll(policy.substr(policy.rfind('=') + 1)) / kDay;
-  };
-  limit.period = 0;
-  limit.window = WindowKind::kMonth;
-  EXPECT_EQ(days(Seconds(29 * kDay), MidnightOf(2028, 2, 1)), 29);
-  EXPECT_EQ(days(Duration::zero(), MidnightOf(2028, 2, 1)), 29);
-  // The server's clock is still in January.
-  EXPECT_EQ(days(Seconds(1), MidnightOf(2028, 2, 1)), 31);
-  // The window from February 15 to March 15 is as long as February.
-  limit.window_offset = 14 * kDay;
-  EXPECT_EQ(days(Seconds(5 * kDay), MidnightOf(2027, 3, 10)), 28);
-  limit = {.tokens = 1'000'000, .window = WindowKind::kYear};
-  EXPECT_EQ(days(Seconds(kDay), MidnightOf(2028, 12, 31)), 366);
 }
 
 TEST(LimitResponse, SaysWhenThereIsMore) {
@@ -157,7 +134,7 @@ TEST(LimitResponse, DoesNotShortenALongWait) {
                          .retry_after = Seconds(kDay),
                          .limit = kOneADay};
   EXPECT_EQ(Described(refused).Field("Retry-After"), "86400");
-  const auto late = Described(refused, {}, 1);
+  const auto late = Described(refused, 1);
   EXPECT_EQ(BodyOf(late)["retry_after_ms"], 86'400'000) << "the body has no jitter";
   EXPECT_EQ(late.Field("Retry-After"), "86405");
   EXPECT_EQ(late.Field("RateLimit"), R"("rate";r=0;t=86405)");
@@ -243,7 +220,7 @@ TEST(LimitResponse, TheWindowOfTheDecisionGivesTheLengthOfAMonth) {
   Decision decision = Paid(1000);
   decision.limit = {.tokens = 5000, .window = WindowKind::kMonth, .window_offset = 30 * kDay};
   decision.window = {30 * kDay, 58 * kDay};
-  const auto response = Described(decision, MidnightOf(1970, 2, 10));
+  const auto response = Described(decision);
   EXPECT_EQ(response.Field("RateLimit-Policy"), R"("rate";q=5;w=2419200)");
   EXPECT_EQ(BodyOf(response)["window"], 30 * kDay);
 }

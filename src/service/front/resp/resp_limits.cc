@@ -25,13 +25,6 @@ core::Command TakeCommand(const std::string& principal, std::string name_space,
   return {principal, std::move(name_space), std::move(take)};
 }
 
-// A take with WAIT or WINDOW needs a higher level than central pools do, and keeps its own error.
-bool NeedsCentralPoolsLevel(const Error& error) {
-  return error.code == ErrorCode::kUnsupported && error.field == "level" &&
-         error.message.find(fmt::format("needs feature level {}", core::kPlansLevel)) ==
-             std::string::npos;
-}
-
 // A take that the engine has no room for is refused, so that a flood cannot switch a limit off.
 Result<limits::Decision> DecisionOfTake(const engine::Reply& reply) {
   if (const auto* error = std::get_if<Error>(&reply.answer)) {
@@ -52,9 +45,7 @@ Result<limits::Decision> DecisionOfTake(const engine::Reply& reply) {
 
 void WriteAllowResult(const std::string& pool, const Result<limits::Decision>& decision,
                       RespWriter& writer) {
-  // Below the feature level of central pools, none exists.
-  if (decision.ok() ? decision->reason == limits::Reason::kNoPool
-                    : NeedsCentralPoolsLevel(decision.error())) {
+  if (decision.ok() && decision->reason == limits::Reason::kNoPool) {
     WriteError({ErrorCode::kNotFound,
                 "there is no central pool " + pool +
                     ": create it with `holdfast quota create --mode central`, or send the command "
@@ -72,11 +63,6 @@ void WriteThrottleResult(std::uint64_t limit, const Result<limits::Decision>& de
                          RespWriter& writer) {
   if (decision.ok()) {
     WriteThrottleDecision(limit, *decision, writer);
-  } else if (NeedsCentralPoolsLevel(decision.error())) {
-    writer.Error("UNSUPPORTED",
-                 fmt::format("CL.THROTTLE needs feature level {0}; when all nodes run this "
-                             "release, run `holdfast feature-level {0}`",
-                             core::CentralMessages::kFirstLevel));
   } else {
     WriteError(decision.error(), writer);
   }

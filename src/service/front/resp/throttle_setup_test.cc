@@ -8,10 +8,6 @@
 namespace holdfast::resp {
 namespace {
 
-Error LevelTooLow() {
-  return {ErrorCode::kUnsupported, "", "level", ""};
-}
-
 engine::Reply Succeeded() {
   return {.answer = core::Outcome(core::TokensTaken{})};
 }
@@ -32,10 +28,6 @@ TEST(ThrottleSetup, CreatesTheNamespaceOnce) {
   ASSERT_FALSE(setup.OnReply(Succeeded()));
   EXPECT_TRUE(Sends<core::TakeTokens>(setup));
   EXPECT_TRUE(setup.OnReply({.answer = NotFoundError("")}));
-}
-
-TEST(ThrottleSetup, NeverRaisesTheLevelOfACluster) {
-  EXPECT_TRUE(MakeSetup().OnReply({.answer = LevelTooLow()}));
 }
 
 TEST(ThrottleSetup, NeverRepeatsATakeThatMayHaveBeenApplied) {

@@ -88,7 +88,7 @@ class FakeRegion final : public LocalRegion, public InternalClient {
   std::vector<engine::Reply> responses;
 
  private:
-  core::Machine machine_{core::DomainMessages::kFirstLevel};
+  core::Machine machine_{core::kFeatureLevelMax};
   Id128 log_id_{1};
 };
 

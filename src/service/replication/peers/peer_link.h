@@ -22,8 +22,7 @@ struct PeerTls {
 
 // The metadata of a link that comes from another region: the name of that.
 inline constexpr const char* kFromRegion = "holdfast-region";
-// The metadata with the highest feature level that the caller supports. Releases up to 0.2.0 send
-// none.
+// The metadata with the highest feature level that the caller supports.
 inline constexpr const char* kCallerLevel = "holdfast-level";
 
 // Called by the thread of the queue after OnPeerBroken, with the reason that gRPC gives.

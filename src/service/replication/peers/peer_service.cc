@@ -33,17 +33,19 @@ namespace pb = internal::v1;
 
 constexpr int kFrameBytesMax = 64 << 20;
 
-// Returns the highest feature level that both ends of a link support. A region of an earlier
-// release may ask about a lock that is shared here, and would close the link if it got the details.
+std::optional<std::string> MetadataOf(const grpc::ServerContext& context, const char* key) {
+  const auto found = context.client_metadata().find(key);
+  return found == context.client_metadata().end()
+             ? std::nullopt
+             : std::optional(std::string(found->second.data(), found->second.size()));
+}
+
+// Returns the highest feature level that both ends of a link support, or 0 if the caller states
+// none. The caller would close the link if a response had fields of a later level.
 std::uint32_t LevelOfCaller(const grpc::ServerContext& context) {
-  constexpr std::uint64_t kLevelOfSilentCaller = 5;
-  const auto found = context.client_metadata().find(kCallerLevel);
-  const std::optional<std::uint64_t> level =
-      found == context.client_metadata().end()
-          ? std::nullopt
-          : ParseCount(std::string_view(found->second.data(), found->second.size()));
-  return static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(level.value_or(kLevelOfSilentCaller), core::kFeatureLevelMax));
+  const std::uint64_t level =
+      ParseCount(MetadataOf(context, kCallerLevel).value_or("")).value_or(0);
+  return static_cast<std::uint32_t>(std::min<std::uint64_t>(level, core::kFeatureLevelMax));
 }
 
 // Streams of requests are served by the process's queue. A snapshot is read from the disk: that has
@@ -129,7 +131,9 @@ class ForwardCall : public engine::Front {
     if (const std::lock_guard lock(links_.accepting_mutex); links_.is_accepting) {
       new ForwardCall(links_);  // waits for the next one
     }
-    const bool abroad = context_.client_metadata().count(kFromRegion) > 0;
+    const std::optional<std::string> region = MetadataOf(context_, kFromRegion);
+    const bool abroad = region.has_value();
+    peer_name_ = abroad ? "region " + *region : "the node at " + context_.peer();
     peer_level_ = LevelOfCaller(context_);
     front_ = links_.runner.AttachPeer(
         *this, abroad ? engine::Source::kOtherRegion : engine::Source::kPeerNode);
@@ -152,6 +156,13 @@ class ForwardCall : public engine::Front {
   }
 
   void Take(engine::Forwarded&& forwarded) {
+    std::erase_if(forwarded.proposals, [&](const engine::Proposal& proposal) {
+      const Status known = engine::CheckPeerLevel(peer_name_, peer_level_, proposal.request);
+      if (!known.ok()) {
+        forwarded.refused.push_back({proposal.tag, known.error(), 0});
+      }
+      return !known.ok();
+    });
     if (!forwarded.refused.empty()) {
       OnReplies(std::move(forwarded.refused));
     }
@@ -216,6 +227,7 @@ class ForwardCall : public engine::Front {
   rpc::Event<ForwardCall> done_{*this, &ForwardCall::OnDone};
   engine::FrontId front_ = 0;
   std::uint32_t peer_level_ = 0;  // It is set before the first reply can arrive.
+  std::string peer_name_;
   pb::Frame in_;
   bool reading_ = true;
   bool done_has_come_ = false;
