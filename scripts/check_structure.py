@@ -11,6 +11,7 @@ import subprocess
 import sys
 from collections import namedtuple
 
+import level_comparisons
 import structure_rules as rules
 
 Finding = namedtuple("Finding", "path line message warning")
@@ -119,6 +120,9 @@ class Checker:
             self.ban(path, code.replace("operator co_await", "operator"), AWAIT_BANNED)
             if module_of(path) == CORE and not is_test(path) and "/test_" not in path:
                 self.check_core(path, code)
+            if not is_test(path):
+                for offset, message in level_comparisons.find(path, code):
+                    self.report(path, line_of(code, offset), message)
         self.check_libraries()
         self.check_dead_files()
         self.check_packages()

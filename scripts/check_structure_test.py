@@ -95,6 +95,26 @@ class Arrows(unittest.TestCase):
                          ["src/programs/holdfast/a.h:1: CLI/CLI.hpp is heavy: include it in a .cc only"])
 
 
+class FeatureLevels(unittest.TestCase):
+    def test_the_core_may_not_compare_one(self):
+        for condition in ["context.feature_level >= kPlansLevel", "7 > *feature_level_", "level != 8",
+                          "LevelOf(command) >\n      7"]:
+            code = "void Pools::Run() {\n  if (%s) {\n  }\n}\n" % condition
+            self.assertEqual(messages("src/service/core/central/a.cc", code),
+                             ["2: a comparison of feature levels: add a rule to service/core/old_rules.h"], code)
+
+    def test_encodings_and_the_gate_may(self):
+        for path, function in [("central/a.cc", "void Pool::Save("), ("machine.cc", "Status Machine::Admit("),
+                               ("machine_snapshot.cc", "void Machine::Write(")]:
+            self.assertEqual(messages("src/service/core/" + path, function + ") {\n  return level >= 7;\n}\n"), [])
+
+    def test_a_front_or_a_program_may_not_compare_one(self):
+        for code in ["bool old = status->feature_level < 7;", "bool has = known >= core::RunMessages::kFirstLevel;"]:
+            for path in ["src/service/front/a.cc", "src/agent/limiter/a.cc"]:
+                self.assertEqual(len(messages(path, code + "\n")), 1, code)
+            self.assertEqual(messages("src/service/engine/a.cc", code + "\n"), [])
+
+
 class Core(unittest.TestCase):
     def test_banned_code(self):
         for code in ["std::chrono::steady_clock c;", "auto t = Clock::now();", "double ratio;",
