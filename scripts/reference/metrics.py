@@ -95,7 +95,6 @@ def scrape_node_and_agent(servers: Servers) -> dict[str, Metric]:
     servers.wait_until("the node", lambda: request(node, "/readyz")[0] == 200)
     servers.programs.run("holdfast", "quota", "create", "api", "--rate=1/s", "--burst=1", "--regions=a",
                          f"--endpoints={grpc}", "--timeout=50s")
-    servers.programs.run("holdfast", "feature-level", "5", f"--endpoints={grpc}")
     servers.programs.run("holdfast", "quota", "create", "plan", "--limit=1/day", f"--endpoints={grpc}")
     (servers.folder / "rules.yaml").write_text("limits: [{name: local, rate: 1/s}]")
     servers.start("holdfast", "agent", f"--endpoints={grpc}", "--region=a", f"--http={agent}", "--sessions",

@@ -8,7 +8,7 @@ from reference.programs import GeneratorError
 
 FIELDS = "src/common/base/policy_fields.h"
 # A row has the type, the name, the default, the lowest and the highest value, the feature level and the help text.
-ROW = rf"^  (?:TIME|VALUE)\(([\w:]+), (\w+), ([^,]+), ([^,]+), ([^,]+), (\d+),((?:[\s\\]*{sources.STRING})+)\)"
+ROW = rf"^  (?:TIME|VALUE)\(([\w:]+), (\w+), ([^,]+), ([^,]+), ([^,]+), \d+,((?:[\s\\]*{sources.STRING})+)\)"
 # The units in which values are shown, the largest first. Durations count in milliseconds.
 TIME_UNITS = {"day": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000, "ms": 1}
 BYTE_UNITS = {"GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10, "bytes": 1}
@@ -44,7 +44,7 @@ def describe_protection() -> list[str]:
     """The protection is the only policy that is not in the table."""
     default = sources.find_all(r"protection = Guarantee::k(\w+);", "src/service/core/namespaces/policy.h")[0]
     values = sources.proto_enum("Guarantee")
-    return ["`protection`", f"`{default.upper()}`", ", ".join(f"`{value}`" for value in values), "",
+    return ["`protection`", f"`{default.upper()}`", ", ".join(f"`{value}`" for value in values),
             " ".join(f"`{value}`: {sources.sentence(comment)}" for value, comment in values.items())]
 
 
@@ -53,8 +53,8 @@ def generate() -> dict[str, str]:
     if len(fields) != len(sources.find_all(r"^  (?:TIME|VALUE)\(", FIELDS)):
         raise GeneratorError(f"cannot parse a row of {FIELDS}")
     rows = [describe_protection()]
-    for kind, name, *values, level, help_text in fields:
+    for kind, name, *values, help_text in fields:
         default, low, high = (show(kind, name, value) for value in values)
         rows.append([f"`{name}`", default, f"{low}, {high}" if kind == "bool" else f"{low} to {high}",
-                     "" if level == "0" else level, sources.sentence(sources.string_value(help_text))])
-    return {"policies": markup.table(["Policy", "Default", "Range", "Feature level", "Description"], rows)}
+                     sources.sentence(sources.string_value(help_text))])
+    return {"policies": markup.table(["Policy", "Default", "Range", "Description"], rows)}
