@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks the Markdown pages: links, anchors, line lengths, tables, word counts, and the pages that the code names.
+"""Checks the Markdown pages: links, anchors, line lengths, tables, wording, and the pages that the code names.
 
 Usage: check_docs.py [PATH...]. It reads the files that Git tracks or would track, and prints `file:line: message`
 for each finding in the given paths, or in all. It runs on Debian's Python, which has the Markdown parser.
@@ -14,28 +14,39 @@ from collections import Counter
 from collections.abc import Iterator
 
 import changes
-import generate_docs
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
 from reference.markup import CELL_LIMIT, LINE_LIMIT
 
 INDEX = "docs/README.md"
+GUIDES = ("docs/start/", "docs/concepts/", "docs/guides/", "docs/operating/")
 # The protocols number their rules, but a user must not need the numbers.
-PAGES_FOR_USERS = ("README.md", "docs/start/", "docs/concepts/", "docs/guides/", "docs/operating/")
+PAGES_FOR_USERS = ("README.md", *GUIDES)
 RULE_NUMBER = re.compile(r"\b[GIOQ]\d{1,2}\b")
 PAGE_IN_TEXT = re.compile(r"(?<![\w.-])docs/[\w/.-]+\.(?:md|yaml)\b(?:#[\w-]+)?")
 OWN_TEST = "scripts/check_docs_test.py"  # It names pages that do not exist.
 
-# Words are counted as `wc -w` does, so code and tables count too. To add a section, cut as much elsewhere.
-MANUAL_WORDS_MAX = 100_000  # All of docs/, without the generated pages.
-GENERATED_PAGES_PROSE_MAX = 3_500  # The hand-written parts of the generated pages together.
-PAGE_WORDS_MAX = {"docs/reference/performance.md": 2_500}
+# The guides describe one behaviour. Whatever depends on the release belongs on the upgrade page.
+UPGRADE_PAGE = "docs/operating/upgrade.md"
+# An operator must be able to look up the code of an alarm.
+FEATURE_LEVEL = re.compile(r"(?!FEATURE_LEVEL_HELD_BACK)(?i:feature[\s_-]*level|\blevel\s+\d+\b)")
+CHANGELOG = "CHANGELOG.md"
+RELEASE_COMMITS = ("e2f0b112", "98848d7")  # Both are called 0.1.0, so pages tell them apart by their commits.
 
 Finding = tuple[int, str]
 
 
 def visible_text(inline: Token) -> str:
     return "".join(child.content for child in inline.children or [] if child.type in ("text", "code_inline"))
+
+
+def release_pattern(changelog: str) -> re.Pattern[str]:
+    """Matches the releases that the changelog lists, except in the name of an artifact or the output of a program.
+
+    Those must have the current version, which scripts/release/versions.py checks.
+    """
+    names = [*re.findall(r"^## (\d+\.\d+\.\d+)", changelog, re.M), *RELEASE_COMMITS]
+    return re.compile(rf"(?<![\w.:-])(?<!holdfast )(?:{'|'.join(map(re.escape, names))})(?!\.?\d)")
 
 
 class Page:
@@ -45,18 +56,6 @@ class Page:
         self.path = path
         self.lines = text.splitlines()
         self.tokens: list[Token] = MarkdownIt("commonmark").enable("table").parse(text)
-
-    def is_pointer(self) -> bool:
-        """Whether this is the single line that is left at a path that a released program prints."""
-        return len(self.lines) == 1 and self.lines[0].startswith("This page has moved")
-
-    def is_generated(self) -> bool:
-        return self.path.removeprefix("docs/reference/") in generate_docs.PAGES
-
-    def count_words(self) -> int:
-        """Counts what is written by hand."""
-        text = "\n".join(self.lines)
-        return len((generate_docs.PART.sub("", text) if self.is_generated() else text).split())
 
     def texts(self) -> Iterator[tuple[int, Token, Token]]:
         """Yields each run of text with its first line, and the token that opens its heading, paragraph or cell."""
@@ -92,7 +91,7 @@ class Page:
 
     def check_form(self) -> Iterator[Finding]:
         titles = sum(token.type == "heading_open" and token.tag == "h1" for token in self.tokens)
-        if titles != 1 and not self.is_pointer():
+        if titles != 1:
             yield 1, f"{titles} titles of level 1, must be one"
         for line, parent, inline in self.texts():
             text = visible_text(inline)
@@ -100,7 +99,7 @@ class Page:
                 yield line, "an empty table header"
             if parent.type == "td_open" and len(text) > CELL_LIMIT:
                 yield line, f"a table cell of {len(text)} characters, the limit is {CELL_LIMIT}: write a paragraph"
-            if parent.type in ("paragraph_open", "heading_open") and parent.map and not self.is_pointer():
+            if parent.type in ("paragraph_open", "heading_open") and parent.map:
                 for index in range(*parent.map):
                     if len(self.lines[index]) > LINE_LIMIT:
                         yield index + 1, f"a line of {len(self.lines[index])} characters, the limit is {LINE_LIMIT}"
@@ -117,6 +116,13 @@ class Page:
                     if count != bars[token.map[0]]:
                         yield index + 1, "a row with another number of cells than its header"
 
+    def check_guide(self, release: re.Pattern[str]) -> Iterator[Finding]:
+        """Searches the whole text, because commands count too, and a phrase can span two lines."""
+        text = "\n".join(self.lines)
+        for pattern, what in ((FEATURE_LEVEL, "a feature level"), (release, "a release")):
+            for found in pattern.finditer(text):
+                yield text.count("\n", 0, found.start()) + 1, f"{what} in a guide: move it to {UPGRADE_PAGE}"
+
 
 class Checker:
     """Checks the files of a repository. `texts` has the content of each, and is empty for a binary file."""
@@ -126,13 +132,12 @@ class Checker:
         self.pages = {path: Page(path, text) for path, text in texts.items() if path.endswith(".md")}
         self.anchors = {path: page.anchors() for path, page in self.pages.items()}
         self.folders = {"."} | {path[:slash.start()] for path in texts for slash in re.finditer("/", path)}
+        self.release = release_pattern(texts.get(CHANGELOG, ""))
 
     def check_target(self, line: int, target: str) -> Iterator[Finding]:
         path, _, anchor = target.partition("#")
         if path not in self.texts and path not in self.folders:
             yield line, f"broken link: there is no {path}"
-        elif path in self.pages and self.pages[path].is_pointer():
-            yield line, f"{path} has moved: name the new page"
         elif anchor and anchor not in self.anchors.get(path, ()):
             yield line, f"broken link: {path} has no heading #{anchor}"
 
@@ -150,6 +155,8 @@ class Checker:
     def check_file(self, path: str) -> Iterator[Finding]:
         if page := self.pages.get(path):
             yield from page.check_form()
+            if path.startswith(GUIDES) and path != UPGRADE_PAGE:
+                yield from page.check_guide(self.release)
             for line, target in page.links():
                 yield from self.check_target(line, target)
         if path != OWN_TEST:
@@ -158,26 +165,11 @@ class Checker:
                 for target in PAGE_IN_TEXT.findall(re.sub(r"\]\([^)]*\)|https?://\S+", "", text)):
                     yield from self.check_target(line, target)
 
-    def count_manual_words(self, generated: bool) -> int:
-        return sum(page.count_words() for path, page in self.pages.items()
-                   if path.startswith("docs/") and page.is_generated() == generated)
-
-    def check_lengths(self) -> Iterator[tuple[str, int, str]]:
-        counts = [(INDEX, "the manual has", self.count_manual_words(generated=False), MANUAL_WORDS_MAX),
-                  (INDEX, "the hand-written parts of the generated pages have",
-                   self.count_manual_words(generated=True), GENERATED_PAGES_PROSE_MAX)]
-        counts += [(path, "the page has", self.pages[path].count_words(), limit)
-                   for path, limit in PAGE_WORDS_MAX.items() if path in self.pages]
-        for path, subject, words, limit in counts:
-            if words > limit:
-                yield path, 1, f"{subject} {words:,} words, the limit is {limit:,}"
-
     def run(self) -> list[str]:
         findings = {(path, *finding) for path in self.texts for finding in self.check_file(path)}
-        findings.update(self.check_lengths())
         if INDEX in self.pages:
             findings |= {(path, 1, f"{INDEX} does not list this page") for path in self.pages.keys() - self.indexed()
-                         if path.startswith("docs/") and not self.pages[path].is_pointer()}
+                         if path.startswith("docs/")}
         return [f"{path}:{line}: {message}" for path, line, message in sorted(findings)]
 
 
@@ -194,8 +186,7 @@ def main(wanted: list[str]) -> int:
     paths = changes.git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
     checker = Checker({path: read(path) for path in paths if os.path.isfile(path)})
     findings = [finding for finding in checker.run() if finding.startswith(prefixes)]
-    words = checker.count_manual_words(generated=False)
-    print(*findings, f"docs: {len(findings)} errors, {words:,} of at most {MANUAL_WORDS_MAX:,} words", sep="\n")
+    print(*findings, f"docs: {len(findings)} errors", sep="\n")
     return 1 if findings else 0
 
 

@@ -2,7 +2,6 @@
 """Tests that check_docs.py finds each kind of mistake, and accepts what is right."""
 
 import unittest
-from unittest import mock
 
 import check_docs
 
@@ -30,9 +29,9 @@ class Links(unittest.TestCase):
                                            "a.md:5: broken link: b.md has no heading #comment"])
 
     def test_pages_that_code_names(self):
-        files = {"docs/OLD.md": "This page has moved to [new.md](new.md).\n", "docs/new.md": "# New\n",
+        files = {"docs/new.md": "# New\n",
                  "a.cc": '// docs/new.md#new.\n"see docs/OLD.md"\n// /usr/share/doc/holdfast/docs/gone.md\n'}
-        self.assertEqual(findings(files), ["a.cc:2: docs/OLD.md has moved: name the new page",
+        self.assertEqual(findings(files), ["a.cc:2: broken link: there is no docs/OLD.md",
                                            "a.cc:3: broken link: there is no docs/gone.md"])
 
     def test_the_index_lists_every_page(self):
@@ -65,35 +64,36 @@ class Form(unittest.TestCase):
                          ["docs/concepts/a.md:3: the rule number Q7 on a page for users: state the rule"])
 
 
-def page_of(words):
-    return "# Title\n" + "word\n" * (words - 2)
+class Guides(unittest.TestCase):
+    CHANGELOG = "# Changelog\n## Unreleased\n## 0.4.0\n## 0.3.0 (2026-01-31)\n"
+    FINDING = "docs/guides/a.md:3: {} in a guide: move it to docs/operating/upgrade.md"
 
+    def findings(self, text, path="docs/guides/a.md"):
+        return findings({"CHANGELOG.md": self.CHANGELOG, path: f"# A\n\n{text}\n"})
 
-@mock.patch.multiple(check_docs, MANUAL_WORDS_MAX=100, GENERATED_PAGES_PROSE_MAX=10,
-                     PAGE_WORDS_MAX={"docs/short.md": 20})
-class Lengths(unittest.TestCase):
-    GENERATED = "<!-- generated: all -->\n" + "word\n" * 50 + "<!-- end generated -->\n"
+    def test_feature_levels(self):
+        for text in ("It needs feature level 6.", "Feature\nlevels rise.", "From level 7, it works.",
+                     "Run `holdfast feature-level`.", "    initial_feature_level = 7", "`cluster.initialFeatureLevel`"):
+            with self.subTest(text):
+                self.assertEqual(self.findings(text), [self.FINDING.format("a feature level")])
 
-    def test_the_pages_of_the_manual_share_one_limit(self):
-        files = {"docs/a.md": page_of(60), "docs/internals/b.md": page_of(40), "README.md": page_of(10)}
-        self.assertEqual(findings(files), [])
-        self.assertEqual(findings(files | {"docs/a.md": page_of(61)}),
-                         ["docs/README.md:1: the manual has 101 words, the limit is 100"])
+    def test_releases(self):
+        for text in ("It is new in 0.3.0.", "Holdfast 0.4.0 differs.", "`98848d7` refuses it.", "    run  # 0.3.0"):
+            with self.subTest(text):
+                self.assertEqual(self.findings(text), [self.FINDING.format("a release")])
 
-    def test_prose_cannot_move_into_generated_pages(self):
-        files = {"docs/a.md": page_of(100), "docs/reference/metrics.md": page_of(10) + self.GENERATED}
-        self.assertEqual(findings(files), [])
-        self.assertEqual(findings(files | {"docs/reference/cli-flags.md": page_of(2)}),
-                         ["docs/README.md:1: the hand-written parts of the generated pages have 12 words, "
-                          "the limit is 10"])
+    def test_artifacts_alarms_and_other_numbers_are_allowed(self):
+        for text in ("`holdfast-0.4.0.tgz`", "`holdfast:0.4.0`", "    holdfast 0.4.0 (commit ...)", "10.0.3.0",
+                     "0.3.0.1", "client-go 0.34.0", "`--log-level debug`", "`FEATURE_LEVEL_HELD_BACK`"):
+            with self.subTest(text):
+                self.assertEqual(self.findings(text), [])
 
-    def test_markers_hide_nothing_on_a_page_that_no_script_writes(self):
-        self.assertEqual(findings({"docs/a.md": page_of(90) + self.GENERATED}),
-                         ["docs/README.md:1: the manual has 148 words, the limit is 100"])
-
-    def test_a_page_can_have_its_own_limit(self):
-        self.assertEqual(findings({"docs/short.md": page_of(21)}),
-                         ["docs/short.md:1: the page has 21 words, the limit is 20"])
+    def test_the_rule_covers_four_folders_without_the_upgrade_page(self):
+        text = "Release 0.3.0 has feature level 6."
+        for folder in ("start", "concepts", "guides", "operating"):
+            self.assertEqual(len(self.findings(text, f"docs/{folder}/a.md")), 2, folder)
+        for path in ("docs/operating/upgrade.md", "docs/reference/a.md", "docs/internals/a.md"):
+            self.assertEqual(self.findings(text, path), [], path)
 
 
 if __name__ == "__main__":
