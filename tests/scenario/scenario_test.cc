@@ -10,6 +10,8 @@
 
 #include <gtest/gtest.h>
 
+#include "service/core/limits.h"
+
 namespace holdfast::scenario {
 namespace {
 
@@ -40,6 +42,9 @@ Played Play(const std::string& path) {
   std::istringstream lines(played.expected);
   std::vector<std::string> commands;
   Scenario scenario;
+  if (!played.expected.contains("\nfeature level=")) {
+    scenario.RunBlock({"feature level=" + std::to_string(core::kFeatureLevelMax)});
+  }
   bool in_answer = false;
   for (std::string line; std::getline(lines, line);) {
     if (in_answer) {
