@@ -3,6 +3,7 @@
 import concurrent.futures
 import dataclasses
 import re
+import secrets
 
 from reference import markup
 from reference.programs import GeneratorError, Programs, Servers, request, running_servers
@@ -102,10 +103,14 @@ def scrape_node_and_agent(servers: Servers) -> dict[str, Metric]:
     servers.wait_until("the agent", lambda: request(agent, "/v1/allow", {"pool": "api"}))
     servers.wait_until("a central pool", lambda: request(agent, "/v1/allow", {"pool": "plan"})[0] == 429)
 
+    def send_filler(_: int) -> None:
+        """The text is random, because the log is compressed."""
+        acquire = {"resource": "filler", "metadata": {"a": secrets.token_urlsafe(750)}}
+        request(node, "/v1/elections/campaign", {"acquire": acquire, "value": secrets.token_urlsafe(750)})
+
     def fill_log() -> bool:
-        campaign = {"acquire": {"resource": "filler", "metadata": {"a": "x" * 1000}}, "value": "x" * 1000}
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
-            list(pool.map(lambda _: request(node, "/v1/elections/campaign", campaign), range(64)))
+            list(pool.map(send_filler, range(64)))
         return "holdfast_snapshot_age_seconds" in scrape(node)
 
     servers.wait_until("a snapshot", fill_log)
