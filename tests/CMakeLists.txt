@@ -1,6 +1,6 @@
 # Everything that is not a unit test beside its source.
 
-foreach(folder IN ITEMS model scenario trial_part cluster sim crash integration e2e)
+foreach(folder IN ITEMS model scenario old_logs trial_part cluster sim crash integration e2e)
   add_subdirectory(${folder})
 endforeach()
 

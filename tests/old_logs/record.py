@@ -41,13 +41,13 @@ def rise_to_5(server: Recorder) -> None:
     steps.lease_quota(server)
     steps.raise_level(server, 5)
     use_locks(server)
-    steps.count_across_windows(server, "daily-5", with_plan=False)
+    steps.count_across_windows(server, "daily-5")
     steps.downgrade_pool(server, "bucket-5")
 
 
 def use_plans(server: Recorder, level: int) -> None:
     steps.raise_level(server, level)
-    steps.count_across_windows(server, f"daily-{level}", with_plan=True)
+    steps.count_across_windows(server, f"daily-{level}")
     steps.downgrade_pool(server, f"bucket-{level}")
     steps.downgrade_plan(server, f"plans-{level}")
     steps.reserve_turn(server, f"turns-{level}")

@@ -8,29 +8,23 @@ import socket
 import struct
 import subprocess
 import sys
-import time
 import urllib.parse
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e" / "lib"))
 
-from harness import free_port  # noqa: E402
+from harness import free_port, wait_until  # noqa: E402
+
+__all__ = ["Json", "Recorder", "expect", "wait_until"]
 
 Json = dict[str, Any]
 
 # This is the lowest value of `snapshot_bytes` that the releases accept.
 SNAPSHOT_BYTES = 1 << 20
 SECTOR_BYTES = 512
-
-
-def wait_until(condition: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + 30
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out waiting for {what}")
-        time.sleep(0.05)
+# A variable such as HOLDFAST_INITIAL_FEATURE_LEVEL would change what is recorded.
+ENVIRONMENT: dict[str, str] = {}
 
 
 def expect(condition: object, response: object) -> None:
@@ -54,7 +48,7 @@ class Recorder:
                    "--listen", f"127.0.0.1:{self._grpc_port}", "--http", f"127.0.0.1:{self._http_port}",
                    "--resp", f"127.0.0.1:{self._resp_port}", "--set", "tick=500ms",
                    "--set", f"snapshot_bytes={SNAPSHOT_BYTES}"]
-        self._server = subprocess.Popen(command, env={})
+        self._server = subprocess.Popen(command, env=ENVIRONMENT)
         wait_until(self._is_ready, "the server")
 
     def stop(self) -> None:
@@ -64,7 +58,7 @@ class Recorder:
             self._server = None
 
     def run_on_directory(self, command: str, *arguments: str) -> None:
-        subprocess.run([str(self._program), command, str(self._data), *arguments], check=True, env={},
+        subprocess.run([str(self._program), command, str(self._data), *arguments], check=True, env=ENVIRONMENT,
                        stdout=subprocess.DEVNULL)
 
     def send(self, route: str, **fields: object) -> http.client.HTTPConnection:

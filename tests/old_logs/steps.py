@@ -109,7 +109,7 @@ def lease_share(server: Recorder, agent: str) -> None:
 
 
 def set_pool(server: Recorder, pool: str, **spec: object) -> None:
-    response = server.post("quota/central/set", pool=pool, spec={"per_key": True, **spec})
+    response = server.post("quota/central/set", pool=pool, spec={**spec, "per_key": True})
     expect(response.get("accepted"), response)
 
 
@@ -130,12 +130,14 @@ def note_balance(server: Recorder, pool: str, key: str) -> None:
     server.add_fact("balance", pool, key, bucket.get("remaining", 0), bucket.get("debt", 0))
 
 
-def count_across_windows(server: Recorder, pool: str, with_plan: bool) -> None:
+def count_across_windows(server: Recorder, pool: str) -> None:
     """Counts in two consecutive windows of a day, and charges one key above its limit."""
+    level = server.get("status")["feature_level"]
+    has_plans = level >= 6
     turn = int(time.time()) + 2
     set_pool(server, pool, tokens=10_000, period_seconds=DAY, window="FIXED", window_offset_seconds=turn % DAY)
     keys = ["ann", "bob", "cyd"]
-    if with_plan:
+    if has_plans:
         set_plan(server, pool, "dee", tokens=50_000)
         keys.append("dee")
     for number, key in enumerate(keys):
@@ -148,9 +150,9 @@ def count_across_windows(server: Recorder, pool: str, with_plan: bool) -> None:
     take(server, pool, "cyd", 25, action="CHARGE")
     for key in keys:
         note_balance(server, pool, key)
-        usage = server.get("quota/central/describe", pool=pool, key=key).get("usage")
-        if with_plan:
-            server.add_fact("usage", pool, key, usage["current"].get("used", 0), usage["previous"]["used"])
+        if has_plans:
+            usage = server.get("quota/central/describe", pool=pool, key=key)["usage"]
+            server.add_fact("usage", pool, key, usage["current"].get("used", 0), usage["previous"]["used"], level)
 
 
 def downgrade_pool(server: Recorder, pool: str) -> None:
