@@ -26,7 +26,7 @@
  * Bounds: Every cost is one token, limits are 1 to 3 tokens, and a request waits for up to 3 ticks.
  *
  * Leaves out: overrides, key limits, first days, clock jumps, refunds to token buckets, and the
- * downgrades and closed periods of feature level 7, which tests/model/billing_year_test.cc and the
+ * downgrades and closed periods, which tests/model/billing_year_test.cc and the
  * simulator check.
  *
  * Planted errors, each a -D that must be found:

@@ -11,7 +11,7 @@
  *
  * Bounds: The order has 2 events, and there are three relays.
  *
- * Leaves out: retention, manual review and lockstep, which the simulator covers.
+ * Leaves out: retention and manual review, which the simulator covers.
  *
  * Planted errors, each a -D that must be found:
  *   plant SHARED_MARK  an acknowledgement removes the delivery records of all destinations

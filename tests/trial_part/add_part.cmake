@@ -27,5 +27,5 @@ with_line(parts.h "#include \"service/core/sessions/sessions.h\"\n"
 with_line(parts.h "  CentralQuota central{namespaces, central_pools, quota};\n"
           "  CentralQuota central{namespaces, central_pools, quota};\n  Tallies tallies;\n")
 with_line(parts.h "self.identities)" "self.identities, self.tallies)")
-with_line(limits.h "kFeatureLevelMax = 7" "kFeatureLevelMax = 9")
+with_line(limits.h "kFeatureLevelMax = 8" "kFeatureLevelMax = 9")
 file(WRITE "${OUTPUT}" "${text}")

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "service/codec/batch_codec.h"
@@ -66,19 +67,36 @@ TEST_F(TrialPart, ASnapshotHasItsSection) {
 }
 
 TEST_F(TrialPart, ASnapshotFromBeforeThePartLoads) {
-  machine_ = std::make_unique<Machine>(1);
+  machine_ = std::make_unique<Machine>(kFeatureLevelMin);
   const std::string before = Saved(*machine_);
   ASSERT_TRUE(Machine::Load(before).ok());
   Apply(SetFeatureLevel{TallyMessages::kFirstLevel});
   EXPECT_GT(Saved(*machine_).size(), before.size()) << "it has a section now";
 }
 
-TEST_F(TrialPart, ACommandAboveTheFeatureLevelIsRefused) {
+// Nodes of the previous release still follow the log, and could not apply the command.
+TEST_F(TrialPart, ACommandIsRefusedUntilTheLogHasItsLevel) {
+  static_assert(TallyMessages::kFirstLevel == kFeatureLevelMin + 1);
   const Command command{"tester", "default", CountUp{"a", 1}};
-  EXPECT_TRUE(machine_->Admit(command).ok());
-  const Status refused = Machine(1).Admit(command);
+  machine_ = std::make_unique<Machine>();
+  EXPECT_FALSE(machine_->Admit(command).ok()) << "before a leader's first batch";
+
+  Apply(machine_->PlanRise(kFeatureLevelMin));
+  const Status refused = machine_->Admit(command);
   ASSERT_FALSE(refused.ok());
   EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
+  EXPECT_THAT(refused.error().message, testing::HasSubstr("count_up needs feature level 8"));
+
+  Apply(machine_->PlanRise(TallyMessages::kFirstLevel));
+  EXPECT_TRUE(machine_->Admit(command).ok());
+}
+
+TEST_F(TrialPart, AnAddedFieldIsRefusedUntilTheLogHasItsLevel) {
+  const Command extended{"tester", "default", DropTally{"a", "why"}};
+  EXPECT_TRUE(machine_->Admit({"tester", "default", DropTally{"a"}}).ok());
+  EXPECT_FALSE(machine_->Admit(extended).ok());
+  Apply(machine_->PlanRise(kFeatureLevelMax));
+  EXPECT_TRUE(machine_->Admit(extended).ok());
 }
 
 TEST_F(TrialPart, CommandsAreStoredUnderNumbersOfThePart) {

@@ -48,7 +48,7 @@ void QuotaRules::AddToPot(Pool& pool, MilliTokens tokens) {
   pool.pot = std::min(pool.pot + tokens, burst - std::min(burst, taken));
 }
 
-// The result is rounded up, and assumes a feature level at which pots refill.
+// The result is rounded up, and assumes that pots refill.
 void QuotaRules::RefillPots(Duration elapsed) {
   __extension__ using Wide = unsigned __int128;
   constexpr Wide kNanosPerSecond = 1'000'000'000;

@@ -61,7 +61,6 @@ ChaosResult RunWithAllFaults(std::uint64_t seed) {
   options.link.jitter = Millis(static_cast<std::int64_t>(random() % 2000));
   options.spec.reserve = Tokens(random() % 3 * 200);
   options.spec.funded = one_in(2);
-  options.feature_level = one_in(4) ? core::QuotaMessages::kFirstLevel : core::kStrictRulesLevel;
   options.idle_after = Seconds(2);
   if (one_in(2)) {  // Only a lease without a floor is returned.
     options.spec.regions = {{"a", 1, {}}, {"b", 1, {}}, {"c", 1, {}}};

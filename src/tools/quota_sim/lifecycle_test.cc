@@ -19,22 +19,9 @@ Options WithoutFloors(QuotaSize size = kSize) {
   return options;
 }
 
-// Runs at the first feature level that has pools, and at the level from which the pot refills.
-class Lifecycle : public testing::TestWithParam<std::uint32_t> {
- protected:
-  static Options AtLevel(Options options) {
-    options.feature_level = GetParam();
-    return options;
-  }
-};
-
-INSTANTIATE_TEST_SUITE_P(Levels, Lifecycle,
-                         testing::Values(core::QuotaMessages::kFirstLevel,
-                                         core::kStrictRulesLevel));
-
 // The first agent needs two round trips. The others also wait for two of the agents that shrink.
-TEST_P(Lifecycle, AFirstLeaseTakesRoundTripsAndNoTimer) {
-  Options options = AtLevel(WithoutFloors());
+TEST(Lifecycle, AFirstLeaseTakesRoundTripsAndNoTimer) {
+  Options options = WithoutFloors();
   options.link.delay = Millis(1);
   Simulation run(options);
   run.Run(Seconds(2));
@@ -46,8 +33,8 @@ TEST_P(Lifecycle, AFirstLeaseTakesRoundTripsAndNoTimer) {
   EXPECT_EQ(run.violation(), "");
 }
 
-TEST_P(Lifecycle, AFirstLeaseArrivesSoonWithoutNotifications) {
-  Options options = AtLevel(WithoutFloors());
+TEST(Lifecycle, AFirstLeaseArrivesSoonWithoutNotifications) {
+  Options options = WithoutFloors();
   options.link = {.delay = Millis(1), .notifies = false};
   Simulation run(options);
   run.Run(Seconds(2));
@@ -56,8 +43,8 @@ TEST_P(Lifecycle, AFirstLeaseArrivesSoonWithoutNotifications) {
   EXPECT_EQ(run.agent(kA).Balance(run.now()), kSize.burst);
 }
 
-TEST_P(Lifecycle, ASmallIdlePoolIsLeasedInWholeRequests) {
-  Simulation run(AtLevel(WithoutFloors({100, Tokens(2)})));
+TEST(Lifecycle, ASmallIdlePoolIsLeasedInWholeRequests) {
+  Simulation run(WithoutFloors({100, Tokens(2)}));
   for (const std::size_t region : {kA, kB, kC}) {
     run.agent(region).AddRetriedRequest(1);
   }
@@ -70,8 +57,8 @@ TEST_P(Lifecycle, ASmallIdlePoolIsLeasedInWholeRequests) {
   EXPECT_EQ(run.violation(), "");
 }
 
-TEST_P(Lifecycle, RegionsTakeTurnsAtASmallPool) {
-  Simulation run(AtLevel(WithoutFloors({100, Tokens(2)})));
+TEST(Lifecycle, RegionsTakeTurnsAtASmallPool) {
+  Simulation run(WithoutFloors({100, Tokens(2)}));
   SetLoads(run, 1, 1, 1);
   run.Run(Seconds(1200));
   EXPECT_GE(run.total().admitted, Tokens(100)) << "the pool allows 122";
@@ -81,8 +68,8 @@ TEST_P(Lifecycle, RegionsTakeTurnsAtASmallPool) {
   EXPECT_EQ(run.violation(), "");
 }
 
-TEST_P(Lifecycle, AnIdlePoolIsReturnedWithItsTokensAndCanBeLeasedAgain) {
-  Simulation run(AtLevel(WithoutFloors()));
+TEST(Lifecycle, AnIdlePoolIsReturnedWithItsTokensAndCanBeLeasedAgain) {
+  Simulation run(WithoutFloors());
   SetLoads(run, 4000, 0, 0);
   run.Run(Seconds(10));
   SetLoads(run, 0, 0, 0);

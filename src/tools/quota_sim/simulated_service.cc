@@ -18,11 +18,10 @@ constexpr Duration kGrace = Seconds(10);
 
 }  // namespace
 
-SimulatedService::SimulatedService(const core::PoolSpec& spec, std::uint32_t feature_level,
-                                   std::int32_t clock_error, BootTime true_time)
-    : feature_level_(feature_level),
-      clock_(Seconds(1), clock_error),
-      machine_(std::make_unique<core::Machine>(feature_level)) {
+SimulatedService::SimulatedService(const core::PoolSpec& spec, std::int32_t clock_error,
+                                   BootTime true_time)
+    : clock_(Seconds(1), clock_error),
+      machine_(std::make_unique<core::Machine>(core::kFeatureLevelMax)) {
   stamped_ = clock_.At(true_time);
   Set(spec, true_time);
 }
@@ -90,7 +89,7 @@ void SimulatedService::FailOver(BootTime true_time) {
 
 void SimulatedService::LoseLog(BootTime true_time) {
   const core::PoolSpec spec = pool_.spec;
-  machine_ = std::make_unique<core::Machine>(feature_level_);
+  machine_ = std::make_unique<core::Machine>(core::kFeatureLevelMax);
   time_ = {};
   coordinator_ = quota::Coordinator();
   Set(spec, true_time);

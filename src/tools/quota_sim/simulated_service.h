@@ -20,8 +20,7 @@ inline constexpr const char* kPool = "pool";
 class SimulatedService {
  public:
   // `spec` must pass core::Check().
-  SimulatedService(const core::PoolSpec& spec, std::uint32_t feature_level,
-                   std::int32_t clock_error, BootTime true_time);
+  SimulatedService(const core::PoolSpec& spec, std::int32_t clock_error, BootTime true_time);
 
   void Set(const core::PoolSpec& spec, BootTime true_time);
   // Handles a renewal.
@@ -51,7 +50,6 @@ class SimulatedService {
   core::Outcome Apply(core::CommandBody&& body, BootTime true_time);
   void Decide(BootTime true_time);
 
-  const std::uint32_t feature_level_;
   DriftingClock clock_;
   std::unique_ptr<core::Machine> machine_;
   core::Applied applied_;

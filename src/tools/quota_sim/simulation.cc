@@ -20,7 +20,7 @@ Simulation::Simulation(const Options& options)
     : uneven_(options.uneven),
       random_(options.seed),
       next_tick_(now_ + kTickInterval),
-      service_(options.spec, options.feature_level, options.service_clock_error, now_),
+      service_(options.spec, options.service_clock_error, now_),
       bound_(service_.pool().in_force) {
   for (std::size_t region = 0; region < options.spec.regions.size(); ++region) {
     const std::size_t agents = region < options.agents.size() ? options.agents[region] : 1;

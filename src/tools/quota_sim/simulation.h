@@ -48,7 +48,6 @@ struct Options {
   // Each agent's clock error in millionths. Missing entries are 0.
   std::vector<std::int32_t> clock_errors;
   std::int32_t service_clock_error = 0;
-  std::uint32_t feature_level = core::kStrictRulesLevel;
   // After this time without a request, an agent returns the pool.
   Duration idle_after = bucket::LeaseManagerOptions{}.idle_after;
   bool uneven = false;  // The load fluctuates at random.

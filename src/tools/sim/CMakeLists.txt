@@ -4,11 +4,11 @@ holdfast_module(sim
           lock_probe.cc deployment.cc exemptions.cc mixed_admin.cc mixed_locks.cc mixed_plan.cc mixed_run.cc
           state_loss.cc node.cc quota_agent.cc quota_load.cc quota_limit_checker.cc run.cc server.cc region_client.cc
           translate.cc worker.cc central_bound_checker.cc central_caller.cc limit_catalog.cc limits_load.cc
-          identity_load.cc fleet_holder.cc fleet_run.cc
+          identity_load.cc fleet_holder.cc fleet_run.cc level_checker.cc rolling_upgrade.cc
           hold_checker.cc job_load.cc lease_load.cc local_caller.cc sharing.cc snapshot_checker.cc take_checker.cc
   DEPS agent_limiter agent_sessions base bucket check client core engine gossip journal quota quota_sim redis_locks region
        auth relay rights replication replication_testing scheduler storage_testing
-  TESTS central_property_test.cc hold_checker_test.cc
+  TESTS central_property_test.cc hold_checker_test.cc level_checker_test.cc
   TEST_DEPS check_testing)
 
 holdfast_program(holdfast-sim SOURCES main.cc DEPS sim

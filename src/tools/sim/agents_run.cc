@@ -52,9 +52,6 @@ class AgentsRun {
         dice_(Dice(options.seed).Split(1)),
         worker_options_(Worker::OptionsFor(dice_.Split(500).OneIn(3))),
         cluster_(options.seed, 3) {
-    if (worker_options_.shares) {
-      cluster_.options.engine.initial_level = core::kSharedLocksLevel;
-    }
     if (options.timeline) {
       cluster_.KeepTimeline();
     }

@@ -77,9 +77,14 @@ void Cluster::Start(int number) {
   own.address = node.Address();
   own.client_address = node.Address();
   own.zone = "zone" + std::to_string(number);
+  own.feature_level_max = node.feature_level_max.value_or(options.feature_level_max);
   own.incarnation = static_cast<std::uint64_t>(++node.life);
   node.StartProcess(own);
   Deliver(node, [](Node&) {});  // its machine may be paused
+}
+
+void Cluster::SetFeatureLevelMax(int node, std::uint32_t level) {
+  At(node).feature_level_max = level;
 }
 
 void Cluster::Kill(int node) {
@@ -109,6 +114,7 @@ void Cluster::PutDiskBack(int node, const storage::SimulatedFileSystem& then) {
 void Cluster::BeginAnotherLog(bool from_its_beginning) {
   slots_.clear();
   beats_.clear();
+  rises_ = {};
   traces_.clear();
   checker_.reset();
   if (from_its_beginning) {
@@ -223,6 +229,7 @@ void Cluster::Applied(const core::Batch& batch, const core::Applied& applied,
   if (known != std::prev(traces_.end())) {
     Violated(fmt::format("I5: a batch appeared in the past, at entry {}", batch.index));
   }
+  CheckRise(batch);
   Observe(batch, applied, machine);
 }
 

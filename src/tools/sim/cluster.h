@@ -2,7 +2,8 @@
 // router, a fake etcd, disks, clocks, and a network between them that is as nasty as a seed says.
 //
 // While it runs it checks: no slot is written twice (one writer), every node applies the same
-// batches (prefix agreement and I10), and the history of the log keeps the invariants
+// batches (prefix agreement and I10), the feature level rises in time and not too early
+// (level_checker.h), and the history of the log keeps the invariants
 // (tools/check/history_checker.h).
 #pragma once
 
@@ -22,6 +23,7 @@
 #include "service/engine/request_interceptor.h"
 #include "service/replication/member.h"
 #include "service/replication/testing/fake_etcd.h"
+#include "tools/sim/level_checker.h"
 #include "tools/sim/site.h"
 
 namespace holdfast::sim {
@@ -69,6 +71,8 @@ class Cluster : public Site {
   void Kill(int node) override;
   void CutPower(int node) override;
   void Start(int node) override;
+  // From its next start on, the node supports this level instead of the one in `options`.
+  void SetFeatureLevelMax(int node, std::uint32_t level);
   // Of a node that is down.
   storage::SimulatedFileSystem& disk(int node);
   void LoseDisk(int node);
@@ -140,14 +144,13 @@ class Cluster : public Site {
   // Changes that watches leave out, for a test of one of them.
   std::function<bool(const etcd::Change&)> loses;
   std::function<std::unique_ptr<engine::RequestInterceptor>(Node&)>
-      make_interceptor;                   // in a region
-  engine::MemberOptions options;          // of nodes that are started from now on
-  std::uint32_t first_feature_level = 1;  // of a log that begins
-  std::uint64_t store_bytes = 0;          // how large etcd says that it is
-  std::uint64_t store_file_bytes = 0;     // and its file, if that is larger
-  std::size_t etcd_bytes_max = 0;         // of a value that it takes; 0: any
-  bool etcd_denies_status = false;        // as some versions do to a user without the root role
-  bool keeps_entries = false;             // also those that are trimmed, for RewindTo
+      make_interceptor;                // in a region
+  engine::MemberOptions options;       // of nodes that are started from now on
+  std::uint64_t store_bytes = 0;       // how large etcd says that it is
+  std::uint64_t store_file_bytes = 0;  // and its file, if that is larger
+  std::size_t etcd_bytes_max = 0;      // of a value that it takes; 0: any
+  bool etcd_denies_status = false;     // as some versions do to a user without the root role
+  bool keeps_entries = false;          // also those that are trimmed, for RewindTo
 
  private:
   friend class Node;
@@ -184,6 +187,7 @@ class Cluster : public Site {
   void KeepEntry(const etcd::KeyValue& slot);
   void NoteBeat(const etcd::NodeRecord& record, Beats& beats);
   void CheckTrim(const etcd::Put& record);
+  void CheckRise(const core::Batch& batch);
   void PushChanges(Node& node);
   void EndWatch(Node& node, const char* why);
   void PushToAll();
@@ -212,6 +216,7 @@ class Cluster : public Site {
   std::set<std::string> slots_;
   std::map<std::uint64_t, journal::Entry> entries_;  // by index, with `keeps_entries`
   std::map<std::string, Beats> beats_;
+  RiseChecker rises_;
   std::map<std::pair<int, int>, BootTime> pairs_cut_until_;
 };
 

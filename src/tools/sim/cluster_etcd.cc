@@ -311,6 +311,14 @@ void Cluster::NoteWrites(const etcd::Txn& txn) {
       CheckTrim(*put);
     }
   }
+  rises_.ObserveNodes(store_, Names());
+}
+
+void Cluster::CheckRise(const core::Batch& batch) {
+  rises_.ObserveNodes(store_, Names());  // A test may have written to the store directly.
+  if (const std::string rule = rises_.CheckBatch(batch); !rule.empty()) {
+    Violated(rule);
+  }
 }
 
 void Cluster::KeepEntry(const etcd::KeyValue& slot) {
@@ -327,7 +335,7 @@ void Cluster::RewindTo(std::uint64_t index) {
   const std::uint64_t observed = applied();
   BeginAnotherLog(true);
   entries_.erase(entries_.upper_bound(index), entries_.end());
-  core::Machine replica(first_feature_level);
+  core::Machine replica;
   engine::Replayer replayer(replica);
   for (const auto& [number, entry] : entries_) {
     const Status fed = replayer.Feed(entry);

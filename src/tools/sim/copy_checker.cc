@@ -30,8 +30,7 @@ std::uint64_t DurableSnapshotIndex(const storage::SimulatedFileSystem& disk) {
 bool RebuildsState(Cluster& cluster, int node) {
   const auto [start, payload] = DurableSnapshot(cluster.disk(node));
   const Result<std::unique_ptr<core::Machine>> state =
-      start.index == 0 ? std::make_unique<core::Machine>(cluster.first_feature_level)
-                       : core::Machine::Load(payload);
+      start.index == 0 ? std::make_unique<core::Machine>() : core::Machine::Load(payload);
   const auto read = [&](const etcd::Txn& txn) { return etcd::Answer(cluster.store().Run(txn)); };
   return state.ok() &&
          engine::ReplayLog(read, etcd::Layout(cluster.options.prefix), **state,

@@ -12,7 +12,6 @@
 
 namespace holdfast::sim {
 
-// The log must begin at a feature level that has identities.
 class IdentityLoad final : public Load {
  public:
   IdentityLoad(Cluster& cluster, const Dice& dice) : cluster_(cluster), dice_(dice) {}

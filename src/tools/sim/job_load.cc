@@ -29,14 +29,13 @@ void JobLoad::After(Machine& machine, Duration delay, const std::function<void()
 
 void JobLoad::Send(Machine& machine, const core::CommandBody& body, const OnOutcome& on_outcome) {
   After(machine, kJobRequestTimeout, [this, &machine] { Begin(machine); });
-  Serve({"cron", "default", body}, [this, &machine, step = machine.step,
-                                    on_outcome](engine::Reply&& reply) {
-    const auto* error = std::get_if<Error>(&reply.answer);
-    if (error == nullptr && machine.step == step) {
-      on_outcome(std::get<core::Outcome>(reply.answer));
-    }
-    needs_level_ = needs_level_ || (error != nullptr && error->code == ErrorCode::kUnsupported);
-  });
+  Serve({"cron", "default", body},
+        [&machine, step = machine.step, on_outcome](engine::Reply&& reply) {
+          if (const auto* outcome = std::get_if<core::Outcome>(&reply.answer);
+              outcome != nullptr && machine.step == step) {
+            on_outcome(*outcome);
+          }
+        });
 }
 
 void JobLoad::Serve(core::Command command, OnReply on_reply) {
@@ -61,10 +60,6 @@ void JobLoad::Begin(Machine& machine) {
 }
 
 void JobLoad::Check(Machine& machine) {
-  if (raises_level_ && std::exchange(needs_level_, false)) {
-    Serve({"admin", "", core::SetFeatureLevel{core::RunMessages::kFirstLevel}},
-          [](engine::Reply&& /*reply*/) {});
-  }
   Send(machine, machine.check,
        [this, &machine, promised = remembered_until_](const core::Outcome& outcome) {
          const auto* due = std::get_if<core::RunDue>(&outcome);
@@ -141,7 +136,7 @@ void JobLoad::OnStateLost() {
 
 void JobLoad::CheckAtEnd() {
   const std::uint64_t before = recorded_;
-  if (raises_level_ && !site_.RunUntil([&] { return recorded_ > before; }, Seconds(120))) {
+  if (!site_.RunUntil([&] { return recorded_ > before; }, Seconds(120))) {
     site_.Violated("liveness: no job runs");
   }
   ending_ = true;

@@ -15,9 +15,7 @@ namespace holdfast::sim {
 
 class JobLoad final : public Load {
  public:
-  // Unless the load raises the feature level, its requests are refused until somebody else does.
-  JobLoad(Site& site, const Dice& dice, bool raises_level)
-      : site_(site), dice_(dice), raises_level_(raises_level) {}
+  JobLoad(Site& site, const Dice& dice) : site_(site), dice_(dice) {}
 
   // The machines talk to the nodes' fronts directly, so the simulated network has no clients.
   std::vector<Client*> clients() override { return {}; }
@@ -47,13 +45,11 @@ class JobLoad final : public Load {
 
   Site& site_;
   Dice dice_;
-  const bool raises_level_;
   std::array<Machine, 3> machines_;
   // For each key, the time until which a machine was promised that its record lasts.
   std::map<std::string, BootTime> remembered_until_;
   std::uint64_t requests_ = 0;
   std::uint64_t recorded_ = 0;
-  bool needs_level_ = false;
   bool ending_ = false;
 };
 

@@ -11,8 +11,6 @@ namespace {
 // A client relies on 950 ms of its 1000 ms TTL.
 constexpr Duration kAssumedHoldTime = Millis(950);
 constexpr Duration kRedisOperationTimeout = Seconds(8);
-constexpr const char* kReleaseScript =
-    "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1])";
 constexpr const char* kReleaseAndPublishScript =
     "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) and "
     "redis.call('publish', 'released', ARGV[1])";
@@ -20,13 +18,6 @@ constexpr const char* kReleaseAndPublishScript =
 }  // namespace
 
 void KeyLoad::Prepare() {
-  for (int node = 0; !prepared_; node = (node + 1) % site_.size()) {
-    site_.Serve(node, core::Command{"admin", "", core::SetFeatureLevel{first_level_}},
-                [this](engine::Reply&& response) {
-                  prepared_ = prepared_ || std::holds_alternative<core::Outcome>(response.answer);
-                });
-    site_.RunFor(Millis(500));
-  }
   for (const char* name : {"a", "b", "c", "d"}) {
     StartOperation(redis_clients_.emplace_back(name, site_.size() == 1));
   }
@@ -51,8 +42,7 @@ void KeyLoad::StartOperation(RedisClient& redis) {
     site_.Serve(redis.node, core::Command{"redis", "default", core::AllotToken{"elsewhere"}},
                 [](engine::Reply&& /*response*/) {});
   }
-  const bool has_extensions = level_ >= core::kKeyExtensionsLevel;
-  if (has_extensions && dice_.OneIn(60)) {
+  if (dice_.OneIn(60)) {
     site_.Serve(redis.node, core::Command{"admin", "default", core::FlushKeys{}},
                 [](engine::Reply&& /*response*/) {});
   }
@@ -61,7 +51,7 @@ void KeyLoad::StartOperation(RedisClient& redis) {
   if (!redis.key.empty() && dice_.OneIn(3)) {
     redis.operation = Operation::kRead;
     arguments = {"GET", any_holder};
-  } else if (has_extensions && dice_.OneIn(6)) {
+  } else if (dice_.OneIn(6)) {
     redis.operation = Operation::kIncrement;
     arguments = {"INCR", "tokens"};
   } else if (redis.holds_until == BootTime()) {
@@ -75,8 +65,7 @@ void KeyLoad::StartOperation(RedisClient& redis) {
   } else {
     redis.operation = Operation::kRelease;
     redis.holds_until = {};
-    arguments = {"EVAL", has_extensions ? kReleaseAndPublishScript : kReleaseScript, "1", redis.key,
-                 redis.value};
+    arguments = {"EVAL", kReleaseAndPublishScript, "1", redis.key, redis.value};
   }
   redis.newest_when_sent = newest_[redis.key];
   redis.highest_when_sent = highest_;
@@ -139,9 +128,7 @@ void KeyLoad::CheckReply(RedisClient& redis, const redis_locks::Value& reply) {
 
 void KeyLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
   for (const core::Outcome& outcome : applied.outcomes) {
-    if (const auto* set = std::get_if<core::FeatureLevelSet>(&outcome)) {
-      level_ = set->level;
-    } else if (const auto* changed = std::get_if<core::KeysChanged>(&outcome)) {
+    if (const auto* changed = std::get_if<core::KeysChanged>(&outcome)) {
       highest_ = std::max(highest_, changed->token);
     } else if (std::holds_alternative<core::KeysFlushed>(outcome)) {
       flushed_at_ = site_.now();
@@ -176,7 +163,6 @@ void KeyLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) 
 // A restored key may have had later holders that the new log does not know.
 void KeyLoad::OnStateLost() {
   newest_.clear();
-  level_ = 0;
   highest_ = 0;
   for (RedisClient& redis : redis_clients_) {
     redis.newest_when_sent = 0;

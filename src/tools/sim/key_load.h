@@ -1,7 +1,7 @@
 // The simulator's workload for Redis locks. Clients acquire, read, extend and release a few keys at
-// random nodes, through the same JobExecutor that the RESP front uses. From feature level 5 on they
-// also publish their releases, draw tokens with INCR, and sometimes flush the database. Their
-// replies are checked against the log.
+// random nodes, through the same JobExecutor that the RESP front uses. They also publish their
+// releases, draw tokens with INCR, and sometimes flush the database. Their replies are checked
+// against the log.
 #pragma once
 
 #include <deque>
@@ -15,9 +15,7 @@ namespace holdfast::sim {
 
 class KeyLoad final : public Load {
  public:
-  // The load raises the feature level to `level` before it starts.
-  KeyLoad(Site& site, const Dice& dice, std::uint32_t level = core::KeyMessages::kFirstLevel)
-      : site_(site), dice_(dice), first_level_(level) {}
+  KeyLoad(Site& site, const Dice& dice) : site_(site), dice_(dice) {}
 
   // The clients run inside the nodes' fronts, so the simulated network has none.
   std::vector<Client*> clients() override { return {}; }
@@ -51,8 +49,6 @@ class KeyLoad final : public Load {
 
   Site& site_;
   Dice dice_;
-  const std::uint32_t first_level_;
-  std::uint32_t level_ = 0;  // This is the feature level of the log, as far as it is known.
   // This is the highest token that a key or an INCR has got.
   core::Token highest_ = 0;
   // A client cannot rely on a lock that it has asked for before this time.
@@ -62,7 +58,6 @@ class KeyLoad final : public Load {
   std::map<std::string, core::Token> newest_;
   // These hold the values that were granted and refused.
   std::set<std::string> granted_, denied_;
-  bool prepared_ = false;
   bool ending_ = false;
 };
 

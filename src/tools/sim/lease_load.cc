@@ -91,9 +91,6 @@ void LeaseLoad::OnRead(Elector& elector, BootTime /*sent*/, const engine::Reply&
 }
 
 void LeaseLoad::OnWritten(Elector& elector, BootTime sent, const engine::Reply& reply) {
-  if (const auto* error = std::get_if<Error>(&reply.answer)) {
-    level_is_too_low_ = error->code == ErrorCode::kUnsupported;
-  }
   const auto* changed = std::get_if<core::LeaseChanged>(std::get_if<core::Outcome>(&reply.answer));
   if (changed != nullptr && changed->ttl > Duration{} && site_.now() < sent + kLeadTime) {
     CheckNobodyLeads(elector.identity);
@@ -150,7 +147,7 @@ void LeaseLoad::OnApplied(const core::Batch& batch, const core::Applied& applied
 
 void LeaseLoad::CheckAtEnd() {
   const std::uint64_t before = confirmations_;
-  if (!site_.RunUntil([&] { return confirmations_ > before || level_is_too_low_; }, Seconds(60))) {
+  if (!site_.RunUntil([&] { return confirmations_ > before; }, Seconds(60))) {
     site_.Violated("liveness: no elector gets the Kubernetes Lease");
   }
   ending_ = true;

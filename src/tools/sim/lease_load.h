@@ -12,7 +12,6 @@
 
 namespace holdfast::sim {
 
-// The run must raise the feature level. Until then, the writes are refused.
 class LeaseLoad final : public Load {
  public:
   LeaseLoad(Site& site, const Dice& dice) : site_(site), dice_(dice) {}
@@ -49,7 +48,6 @@ class LeaseLoad final : public Load {
   // The object as the last successful write in the log has left it.
   std::optional<core::LeaseObject> written_;
   std::uint64_t confirmations_ = 0;
-  bool level_is_too_low_ = false;
   bool ending_ = false;
 };
 

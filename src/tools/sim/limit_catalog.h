@@ -1,6 +1,7 @@
 // The limits of the simulator's workload for central pools and local limits, and random requests
 // against them. There are token buckets, fixed windows and a calendar window. Some are per key, and
-// some are created on demand. UsePlansLevel() adds what needs feature level 6.
+// some are created on demand. UsePlansLevel() adds what came with feature level 6. Only
+// central_property_test.cc, which also checks the old rules, begins without it.
 #pragma once
 
 #include <map>

@@ -12,14 +12,14 @@ constexpr Duration kAdmittedWithin = Seconds(150);
 
 }  // namespace
 
-LimitsLoad::LimitsLoad(Site& site, const Dice& dice, bool raises_level)
+LimitsLoad::LimitsLoad(Site& site, const Dice& dice)
     : site_(site),
       dice_(dice.Split(1)),
-      raises_level_(raises_level),
       steps_clocks_(dice_.OneIn(2)),
       catalog_(dice_, Clocks().Wall(site.now())),
       checker_(site),
       local_(site, log_, "local", dice.Split(2)) {
+  catalog_.UsePlansLevel();
   for (const char* name : {"central1", "central2", "central3"}) {
     callers_.push_back(std::make_unique<CentralCaller>(
         site, log_, name, dice.Split(callers_.size() + 3), catalog_, checker_));
@@ -39,19 +39,8 @@ void LimitsLoad::Prepare() {
 }
 
 void LimitsLoad::OnApplied(const core::Batch& batch, const core::Applied& applied) {
-  if (has_ended_) {
-    return;
-  }
-  checker_.OnApplied(batch, applied);
-  // A restore can lower the level. Requests then fail until somebody has raised it again.
-  for (const core::Outcome& outcome : applied.outcomes) {
-    if (const auto* set = std::get_if<core::FeatureLevelSet>(&outcome);
-        set != nullptr && set->level >= core::kPlansLevel && !catalog_.uses_plans_level()) {
-      catalog_.UsePlansLevel();
-      if (level_ == core::kPlansLevel) {
-        site_.Count("pools raised to level 6");
-      }
-    }
+  if (!has_ended_) {
+    checker_.OnApplied(batch, applied);
   }
 }
 
@@ -65,9 +54,6 @@ void LimitsLoad::Administer() {
   if (has_ended_) {
     return;
   }
-  if (raises_level_) {
-    SubmitAsAdmin({"admin", "", core::SetFeatureLevel{level_}});
-  }
   for (const auto& [name, spec] : catalog_.named()) {
     SubmitAsAdmin({"admin", "default", core::SetCentralPool{name, spec}});
   }
@@ -78,10 +64,7 @@ void LimitsLoad::Administer() {
 }
 
 void LimitsLoad::MakeRandomChanges() {
-  if (raises_level_ && dice_.OneIn(25)) {
-    level_ = core::kPlansLevel;
-  }
-  for (int left = catalog_.uses_plans_level() ? 2 : 0; left > 0; --left) {
+  for (int left = 2; left > 0; --left) {
     SubmitAsAdmin({"admin", "default", catalog_.DrawPlans(dice_, Clocks().Wall(site_.now()))});
   }
   if (dice_.OneIn(2)) {

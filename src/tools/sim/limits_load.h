@@ -1,7 +1,7 @@
 // The simulator's workload for central pools and local limits. Three agents share the central
 // pools, and a fourth decides alone. Meanwhile an administrator changes and deletes pools, and the
-// wall clocks of the nodes step across the ends of windows. Once the log is at feature level 6, the
-// load also uses plans, overrides, late refunds and turns.
+// wall clocks of the nodes step across the ends of windows. The load also uses plans, overrides,
+// late refunds and turns.
 #pragma once
 
 #include <memory>
@@ -16,8 +16,7 @@ namespace holdfast::sim {
 
 class LimitsLoad final : public Load {
  public:
-  // Without `raises_level`, takes fail until someone else has raised the feature level.
-  LimitsLoad(Site& site, const Dice& dice, bool raises_level);
+  LimitsLoad(Site& site, const Dice& dice);
 
   std::vector<Client*> clients() override;
   void Prepare() override;
@@ -36,9 +35,7 @@ class LimitsLoad final : public Load {
 
   Site& site_;
   Dice dice_;
-  const bool raises_level_;
   const bool steps_clocks_;
-  std::uint32_t level_ = core::CentralMessages::kFirstLevel;  // The level that the load asks for.
   LimitCatalog catalog_;
   TakeChecker checker_;
   ClientLog log_;  // Client needs a log, but these agents record nothing in it.

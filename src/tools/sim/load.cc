@@ -11,29 +11,25 @@ namespace holdfast::sim {
 
 // Add a new load at the end and give it its own generator, dice.Split(700) and so on. Then the
 // clients of the other loads draw the same random numbers as before.
-std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice,
-                                             std::uint32_t first_level) {
+std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice) {
   std::vector<std::unique_ptr<Load>> loads;
-  const bool shares = first_level >= core::kSharedLocksLevel && !dice.Split(500).OneIn(3);
+  const bool shares = dice.Split(4).OneIn(3);
   loads.push_back(std::make_unique<LockLoad>(site, clients, dice, shares));
   if (const Dice quota_dice = dice.Split(100); Dice(quota_dice).OneIn(4)) {
     loads.push_back(std::make_unique<QuotaLoad>(site, quota_dice));
   }
   if (const Dice key_dice = dice.Split(200); Dice(key_dice).OneIn(5)) {
-    const std::uint32_t level =
-        dice.Split(202).OneIn(3) ? core::KeyMessages::kFirstLevel : core::kKeyExtensionsLevel;
-    loads.push_back(std::make_unique<KeyLoad>(site, key_dice, level));
+    loads.push_back(std::make_unique<KeyLoad>(site, key_dice));
   }
   // Mixed runs combine this load with the two before it.
   if (const Dice limits_dice = dice.Split(300); loads.size() == 1 && Dice(limits_dice).OneIn(3)) {
-    loads.push_back(std::make_unique<LimitsLoad>(site, limits_dice, /*raises_level=*/true));
+    loads.push_back(std::make_unique<LimitsLoad>(site, limits_dice));
   }
   if (const Dice job_dice = dice.Split(400); loads.size() == 1 && Dice(job_dice).OneIn(4)) {
-    loads.push_back(std::make_unique<JobLoad>(site, job_dice, /*raises_level=*/true));
+    loads.push_back(std::make_unique<JobLoad>(site, job_dice));
   }
   if (auto* cluster = dynamic_cast<Cluster*>(&site);
-      cluster != nullptr && first_level >= core::IdentityMessages::kFirstLevel &&
-      dice.Split(601).OneIn(2)) {
+      cluster != nullptr && dice.Split(601).OneIn(4)) {
     loads.push_back(std::make_unique<IdentityLoad>(*cluster, dice.Split(600)));
   }
   return loads;

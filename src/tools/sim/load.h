@@ -4,7 +4,6 @@
 // check::HistoryChecker.
 #pragma once
 
-#include <cstdint>
 #include <memory>
 #include <vector>
 
@@ -37,9 +36,7 @@ class Load {
 };
 
 // Returns the loads of a cluster run. The lock load is always there and has `clients` clients.
-// `dice` decides which of the other loads are added. The log begins at the feature level
-// `first_level`.
-std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice,
-                                             std::uint32_t first_level);
+// `dice` decides which of the other loads are added.
+std::vector<std::unique_ptr<Load>> MakeLoads(Site& site, int clients, const Dice& dice);
 
 }  // namespace holdfast::sim

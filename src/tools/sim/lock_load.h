@@ -20,7 +20,7 @@ namespace holdfast::sim {
 
 class LockLoad : public Load {
  public:
-  // With `shares`, the workers also use shared locks, which needs feature level 6.
+  // With `shares`, the workers also use shared locks.
   LockLoad(Site& site, int clients, const Dice& dice, bool shares);
 
   std::vector<Client*> clients() override;

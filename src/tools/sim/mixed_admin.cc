@@ -13,30 +13,12 @@ namespace {
 
 constexpr Duration kAdminStepEvery = Seconds(1);
 constexpr Duration kSetUpWithin = Seconds(60);
-// These are the highest feature levels of the releases 98848d7 and 0.3.0.
-constexpr std::uint32_t kOlderReleaseLevel = 4;
-constexpr std::uint32_t kLastReleaseLevel = 6;
 
 }  // namespace
 
 MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPlan& plan, Dice dice,
                        Duration duration)
     : deployment_(deployment), locks_(locks), plan_(plan), dice_(std::move(dice)) {
-  level_ = plan.regions       ? core::DomainMessages::kFirstLevel
-           : plan.redis_locks ? core::KeyMessages::kFirstLevel
-           : plan.quota       ? core::QuotaMessages::kFirstLevel
-                              : 1;
-  // An upgrade begins at any release. Half of the other runs stay at a recent release's level,
-  // because its rules remain in force until an administrator raises it.
-  const bool is_behind = dice_.Split(1).OneIn(2);
-  const std::uint32_t recent_level = kLastReleaseLevel - (dice_.Split(2).OneIn(3) ? 0 : 1);
-  const std::uint32_t known_level =
-      plan.upgrade ? (is_behind ? kOlderReleaseLevel : recent_level) : core::kFeatureLevelMax;
-  if (dice_.OneIn(3) || plan.limits || plan.kubernetes_leases || plan.jobs) {
-    level_ = std::min(known_level, is_behind ? recent_level : core::kFeatureLevelMax);
-  }
-  // During an upgrade, shared requests are rejected until the level has been raised.
-  level_ = plan.shared_locks ? known_level : level_;
   const BootTime now = deployment.site().now();
   upgrade_at_ = now + dice_.UpTo(duration);
   alias_at_ = now + (dice_.OneIn(3) ? Duration{} : dice_.UpTo(duration / 2));
@@ -45,11 +27,13 @@ MixedAdmin::MixedAdmin(Deployment& deployment, MixedLocks& locks, const MixedPla
   if (plan.aliases) {
     local_policies_[kAliasName] = DrawPolicy(false);
   }
-  for (int region = 0; plan.upgrade && region < deployment.size(); ++region) {
-    deployment.region(region).options.feature_level_max = known_level;
-  }
-  for (const auto& agent : locks.agents()) {
-    agent->SetFeatureLevel(known_level);
+  if (plan.upgrade) {
+    for (int region = 0; region < deployment.size(); ++region) {
+      deployment.region(region).options.feature_level_max = core::kFeatureLevelMin;
+    }
+    for (const auto& agent : locks.agents()) {
+      agent->SetFeatureLevel(core::kFeatureLevelMin);
+    }
   }
   deployment.Observe(0, std::bind_front(&MixedAdmin::OnApplied, this));
 }
@@ -63,7 +47,7 @@ core::PolicyPatch MixedAdmin::DrawPolicy(bool fenced) {
   patch.lock_delay = !fenced && dice_.OneIn(3) ? kMixedLockDelayMax : Duration{};
   const Duration hold_max = dice_.Between(Seconds(2), Seconds(10));
   patch.hold_max = plan_.policy_changes && dice_.OneIn(4) ? hold_max : Duration{};
-  if (plan_.shared_locks && !plan_.upgrade) {
+  if (plan_.shared_locks) {
     patch.holders_per_resource = DrawHoldersPerResource(dice_);
   }
   return patch;
@@ -114,11 +98,7 @@ bool MixedAdmin::HasPolicy(const core::Machine& state, const std::string& name) 
 bool MixedAdmin::Reconcile() {
   bool done = true;
   for (int region = 0; region < deployment_.size(); ++region) {
-    const core::Machine* state = deployment_.LeaderState(region);
-    if (state == nullptr || state->feature_level() < level_) {
-      deployment_.Send(region, core::Command{"admin", {}, core::SetFeatureLevel{level_}});
-      done = false;
-    }
+    done = done && deployment_.LeaderState(region) != nullptr;
   }
   for (const auto& [name, patch] : local_policies_) {
     const core::Machine* state = deployment_.LeaderState(0);
@@ -136,6 +116,10 @@ bool MixedAdmin::Reconcile() {
 void MixedAdmin::OnApplied(const core::Batch& batch, const core::Applied& applied) {
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
     const core::CommandBody& body = batch.commands[i].body;
+    if (const auto* rise = std::get_if<core::SetFeatureLevel>(&body);
+        rise != nullptr && rise->level == core::kFeatureLevelMax && plan_.upgrade) {
+      deployment_.site().Count("feature level raised");
+    }
     const auto* changed = std::get_if<core::NamespaceChanged>(&applied.outcomes[i]);
     if (changed == nullptr || !changed->Succeeded()) {
       continue;
@@ -229,14 +213,14 @@ void MixedAdmin::StepAlias() {
   }
 }
 
-// Follows the manual: it upgrades the nodes one by one, then the agents, and then raises the level.
+// Follows the manual: it upgrades the nodes one by one, and then the agents.
 void MixedAdmin::StepUpgrade() {
   const int nodes = deployment_.region(0).size();
   const int all_nodes = nodes * deployment_.size();
   const int step = upgrade_step_++;
   if (step < all_nodes) {
     Cluster& cluster = deployment_.region(step / nodes);
-    cluster.options.feature_level_max = core::kFeatureLevelMax;
+    cluster.SetFeatureLevelMax(step % nodes, core::kFeatureLevelMax);
     cluster.Kill(step % nodes);
     cluster.Start(step % nodes);
   } else if (const auto agent = static_cast<std::size_t>(step - all_nodes);
@@ -247,8 +231,6 @@ void MixedAdmin::StepUpgrade() {
       site.Kill(0);
       site.Start(0);
     }
-  } else if (std::exchange(level_, core::kFeatureLevelMax) != core::kFeatureLevelMax) {
-    deployment_.site().Count("feature level raised");
   }
 }
 

@@ -2,7 +2,6 @@
 // are held, upgrades nodes and agents, and does what the manual asks for after a restore.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <string>
 
@@ -41,7 +40,7 @@ class MixedAdmin {
   bool HasPolicy(const core::Machine& state, const std::string& name) const;
   void OnApplied(const core::Batch& batch, const core::Applied& applied);
 
-  // Returns whether the service has the wanted feature level and namespaces already.
+  // Returns whether the service has its leaders and the wanted namespaces already.
   bool Reconcile();
   void ChangePolicy();
   void StepAlias();
@@ -56,8 +55,7 @@ class MixedAdmin {
   BootTime next_step_{};
   bool changing_ = true;
 
-  // These are the feature level and the local namespaces that the service should have.
-  std::uint32_t level_ = 1;
+  // These are the local namespaces that the service should have.
   std::map<std::string, core::PolicyPatch> local_policies_;
   // For each namespace in the log, this is ttl_max plus the lock-delay: the longest time for which
   // a grant keeps others out.

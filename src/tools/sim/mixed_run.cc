@@ -102,14 +102,13 @@ class MixedRun {
       loads_.push_back(std::make_unique<KeyLoad>(site(), dice_.Split(7)));
     }
     if (plan_.limits) {
-      loads_.push_back(
-          std::make_unique<LimitsLoad>(site(), dice_.Split(9), /*raises_level=*/false));
+      loads_.push_back(std::make_unique<LimitsLoad>(site(), dice_.Split(9)));
     }
     if (plan_.kubernetes_leases) {
       loads_.push_back(std::make_unique<LeaseLoad>(site(), dice_.Split(40)));
     }
     if (plan_.jobs) {
-      loads_.push_back(std::make_unique<JobLoad>(site(), dice_.Split(41), /*raises_level=*/false));
+      loads_.push_back(std::make_unique<JobLoad>(site(), dice_.Split(41)));
     }
     for (const auto& load : loads_) {
       const std::vector<Client*> clients = load->clients();

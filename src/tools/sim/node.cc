@@ -38,9 +38,6 @@ void Node::StartProcess(const engine::MemberOptions& options) {
   // replaced.
   directory = std::move(*opened);
   memory = std::move(*remembered);
-  if (state->header.index == 0) {
-    state->machine = std::make_unique<core::Machine>(cluster.first_feature_level);
-  }
   member = std::make_unique<engine::Member>(*this, *this, options, std::move(*state),
                                             directory->log_id(), memory->loaded());
   endpoints.emplace(
@@ -175,8 +172,8 @@ void Node::OnApplied(const core::Batch& batch, const core::Applied& applied,
                      std::vector<core::Event>& events) {
   append_in_flight = append_in_flight && role_ != engine::Role::kLeading;
   cluster.Applied(batch, applied, member->machine());
-  if (member->role() == engine::Role::kLeading && cluster.on_leader_applied) {
-    cluster.on_leader_applied(number, batch, applied);
+  if (member->role() == engine::Role::kLeading) {
+    cluster.ObserveOwnBatch(number, batch, applied, member->machine());
   }
   if (watches) {
     watches->Publish(batch.index, batch.wall, events);

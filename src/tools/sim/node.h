@@ -77,7 +77,8 @@ class Node : public engine::MemberHost, public Clock, public engine::LeaderPort 
   Cluster& cluster;
   const int number;
   Clocks clocks;
-  int life = 0;  // messages to an earlier one are lost
+  std::optional<std::uint32_t> feature_level_max;  // See Cluster::SetFeatureLevelMax.
+  int life = 0;                                    // messages to an earlier one are lost
   BootTime paused_until{};
   BootTime cut_off_until{};
   BootTime no_answers_until{};

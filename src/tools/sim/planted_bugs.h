@@ -41,6 +41,7 @@ inline constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"trims-beyond-standby", Bug::kTrimsBeyondStandby},
     {"leader-keeps-no-copy", Bug::kLeaderKeepsNoCopy},
     {"trims-behind-two-copies", Bug::kTrimsBehindTwoCopies},
+    {"rises-above-down-node", Bug::kRisesAboveDownNode},
     {"damaged-member-believed", Bug::kBelievesDamagedMember},
     {"watch-gap-ignored", Bug::kIgnoresWatchGap},
     {"incomplete-batch-applied", Bug::kAppliesIncomplete},

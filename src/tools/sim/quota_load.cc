@@ -67,7 +67,6 @@ void QuotaLoad::SubmitAsAdmin(int node, const core::CommandBody& body) {
 void QuotaLoad::Prepare() {
   while (!prepared_) {
     for (int node = site_.size() - 1; node >= 0; --node) {
-      SubmitAsAdmin(node, core::SetFeatureLevel{core::QuotaMessages::kFirstLevel});
       SubmitAsAdmin(node, core::SetPool{"strict", pools_["strict"].spec});
     }
     site_.RunFor(Millis(500));

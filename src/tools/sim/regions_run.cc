@@ -56,7 +56,7 @@ class RegionsRun {
       return fence > hold.token ? MayOverlap(hold.token, fence) : nullptr;
     };
     if (shares_) {
-      EnableSharedLocks();
+      CountSharedLocks();
     }
     if (options.timeline) {
       sim_.site().KeepTimeline();
@@ -114,10 +114,9 @@ class RegionsRun {
     sim_.Send(region, std::move(command), [](engine::Reply&& /*reply*/) {});
   }
 
-  void EnableSharedLocks() {
+  void CountSharedLocks() {
     for (int region = 0; region < sim_.size(); ++region) {
       Cluster& cluster = sim_.region(region);
-      cluster.options.engine.initial_level = core::kSharedLocksLevel;
       cluster.on_applied = [&cluster, others = std::move(cluster.on_applied)](
                                const core::Batch& batch, const core::Applied& applied) {
         others(batch, applied);

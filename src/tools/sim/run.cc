@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <exception>
 #include <memory>
+#include <optional>
 #include <stdexcept>
 #include <utility>
 
@@ -18,6 +19,7 @@
 #include "tools/sim/load.h"
 #include "tools/sim/mixed_run.h"
 #include "tools/sim/regions_run.h"
+#include "tools/sim/rolling_upgrade.h"
 #include "tools/sim/server.h"
 
 namespace holdfast::sim {
@@ -39,7 +41,7 @@ class Life {
     } else {
       MakeCluster();
     }
-    loads_ = MakeLoads(*site_, options.clients, dice_, initial_level_);
+    loads_ = MakeLoads(*site_, options.clients, dice_);
     for (const auto& load : loads_) {
       const std::vector<Client*> clients = load->clients();
       clients_.insert(clients_.end(), clients.begin(), clients.end());
@@ -80,6 +82,9 @@ class Life {
       client->SetFaultRates(faults_->DrawClientFaultRates());
       client->Start();
     }
+    if (upgrade_.has_value()) {
+      upgrade_->Schedule(std::max(options_.faults_for - Passed(begun), Duration{}));
+    }
     while (Passed(begun) < options_.faults_for && Sound()) {
       faults_->StrikeWhatIsDue();
       if (disaster_ != nullptr) {
@@ -105,12 +110,6 @@ class Life {
     }
   }
 
-  // The other runs begin at level 1, and some of their loads raise it.
-  std::uint32_t DrawInitialLevel() {
-    initial_level_ = dice_.Split(4).OneIn(3) ? core::kFeatureLevelMax : 0;
-    return initial_level_;
-  }
-
   void MakeCluster() {
     auto cluster =
         std::make_unique<Cluster>(options_.seed, options_.seed % 8 == 5 ? 5 : kFirstNodes);
@@ -120,7 +119,9 @@ class Life {
                                                        : 1 << 20;
     cluster->options.has_own_etcd = true;
     cluster->options.alive_for = Seconds(4);
-    cluster->options.engine.initial_level = DrawInitialLevel();
+    if (dice_.Split(6).OneIn(3)) {
+      upgrade_.emplace(*cluster, kFirstNodes, dice_.Split(5));
+    }
     // Batches of several fragments, of which a deposed leader may have written some.
     cluster->options.engine.entry_bytes_max = dice_.OneIn(2) ? 200 : 1 << 20;
     site_ = std::move(cluster);
@@ -130,7 +131,6 @@ class Life {
     auto server = std::make_unique<Server>(options_.seed);
     server_ = server.get();
     server->snapshot_bytes = dice_.OneIn(2) ? 20'000 : 1 << 20;
-    server->options.initial_level = DrawInitialLevel();
     server->options.entry_bytes_max = dice_.OneIn(2) ? 200 : 1 << 20;
     site_ = std::move(server);
   }
@@ -142,6 +142,12 @@ class Life {
                               event.token, CauseName(event.cause)));
       if (event.kind == core::EventKind::kGranted) {
         highest_token_ = std::max(highest_token_, event.token);
+      }
+    }
+    for (const core::Outcome& outcome : applied.outcomes) {
+      if (const auto* rise = std::get_if<core::FeatureLevelSet>(&outcome)) {
+        feature_level_ = rise->level;
+        site_->Tell(fmt::format("entry {}: feature level {}", batch.index, rise->level));
       }
     }
     for (const auto& load : loads_) {
@@ -177,6 +183,7 @@ class Life {
     }
     CheckNodes();
     recovered_at_ = site_->now();
+    CheckNewestLevel();
     for (const auto& load : loads_) {
       load->CheckAtEnd();
     }
@@ -201,6 +208,13 @@ class Life {
         site_->counts()["takeover"] += status.takeovers;
         site_->counts()["takeover refused by its rate limit"] += status.takeovers_held_back;
       }
+    }
+  }
+
+  void CheckNewestLevel() {
+    const auto has_risen = [this] { return feature_level_ == core::kFeatureLevelMax; };
+    if (Sound() && !site_->RunUntil(has_risen, kLiveWithin)) {
+      site_->Violated(fmt::format("liveness: the log stays at feature level {}", feature_level_));
     }
   }
 
@@ -245,15 +259,16 @@ class Life {
 
   const RunOptions& options_;
   Dice dice_;
-  std::uint32_t initial_level_ = 0;
   std::unique_ptr<Site> site_;
   Cluster* cluster_ = nullptr;
   Server* server_ = nullptr;
   std::vector<std::unique_ptr<Load>> loads_;
   std::vector<Client*> clients_;  // of all loads
   std::unique_ptr<Faults> faults_;
-  std::unique_ptr<Disaster> disaster_;  // of a cluster
-  core::Token highest_token_ = 0;       // that the log has granted
+  std::unique_ptr<Disaster> disaster_;     // of a cluster
+  std::optional<RollingUpgrade> upgrade_;  // of some clusters
+  core::Token highest_token_ = 0;          // that the log has granted
+  std::uint32_t feature_level_ = 1;        // of the log
   BootTime recovered_at_{};
 };
 
@@ -296,6 +311,7 @@ const std::vector<std::string>& RareEvents() {
                                                   "damaged snapshot found",
                                                   "damaged etcd value read",
                                                   "cluster grown",
+                                                  "last node upgraded",
                                                   "snapshot with extents installed",
                                                   "crash at each step of a snapshot with extents",
                                                   "extent missing",
@@ -334,7 +350,6 @@ const std::vector<std::string>& RareEvents() {
                                                   "plans set",
                                                   "turn reserved",
                                                   "refund for another window",
-                                                  "pools raised to level 6",
                                                   "local bucket evicted",
                                                   "old token refused by a resource",
                                                   "process ended by a failed sync",

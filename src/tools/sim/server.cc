@@ -61,9 +61,9 @@ void Server::Start(int /*node*/) {
   if (replica_->trace() != recovered->machine->trace()) {
     Violated(fmt::format("I10: replay differs at entry {}", replica_index_));
   }
-  engine::EngineOptions own = options;
-  engine_ = std::make_unique<engine::Engine>(std::move(recovered->machine), journal_->Last(), own,
-                                             std::nullopt);
+  engine_ = std::make_unique<engine::Engine>(std::move(recovered->machine), journal_->Last(),
+                                             options, std::nullopt);
+  engine_->RaiseLevel(core::kFeatureLevelMax);  // So does a single server without backups.
   last_batch_at_ = Now();
   DriveAt(now());
 }
@@ -297,9 +297,7 @@ void Server::Append() {
   if (replica_->trace() != engine_->machine().trace()) {
     Violated(fmt::format("I10: the replica differs at entry {}", replica_index_));
   }
-  if (on_leader_applied) {
-    on_leader_applied(0, engine_->last_batch(), engine_->last_applied());
-  }
+  ObserveOwnBatch(0, engine_->last_batch(), engine_->last_applied(), engine_->machine());
   engine_->Answer(output_);
   engine_->AnswerSealedReads(Now(), output_);
   Deliver();

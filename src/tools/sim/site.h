@@ -17,6 +17,7 @@
 #include "tools/check/history_checker.h"
 #include "tools/scheduler/dice.h"
 #include "tools/scheduler/scheduler.h"
+#include "tools/sim/level_checker.h"
 
 namespace holdfast::sim {
 
@@ -127,6 +128,17 @@ class Site {
     }
     if (on_applied) {
       on_applied(batch, applied);
+    }
+  }
+
+  // A batch that `node` has sealed itself, and has now applied to `machine`.
+  void ObserveOwnBatch(int node, const core::Batch& batch, const core::Applied& applied,
+                       const core::Machine& machine) {
+    if (const std::string rule = CheckSealedLevel(batch, machine.feature_level()); !rule.empty()) {
+      Violated(rule);
+    }
+    if (on_leader_applied) {
+      on_leader_applied(node, batch, applied);
     }
   }
 

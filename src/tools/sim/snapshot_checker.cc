@@ -92,8 +92,7 @@ std::unique_ptr<Disk> CrashAtEachSync(Site& site, Disk& before, const std::strin
 void CheckSnapshotCrashes(Site& site, const storage::SimulatedFileSystem& disk,
                           const std::string& directory, const journal::SnapshotHeader& header,
                           const core::StateImage& state, int extent_copies) {
-  if (state.feature_level < core::kCompactStorageLevel || disk.PowerIsOff() ||
-      !Dice(header.index).OneIn(kCheckedOneIn)) {
+  if (disk.PowerIsOff() || !Dice(header.index).OneIn(kCheckedOneIn)) {
     return;
   }
   auto files = std::make_unique<Disk>(disk);
