@@ -61,11 +61,11 @@ Status CheckThrottle(const AgentSettings& settings) {
 Status CheckQuota(const AgentSettings& settings) {
   const auto& regions = settings.pool_regions;
   if (!regions.empty() && std::count(regions.begin(), regions.end(), settings.region) == 0) {
-    return InvalidArgument("make-pools", "a list of regions that includes " + settings.region,
+    return InvalidArgument("create-pools", "a list of regions that includes " + settings.region,
                            "--create-pools must include this agent's own region");
   }
   if (!regions.empty() && settings.resp.empty() && !settings.sessions) {
-    return InvalidArgument("make-pools", "together with --resp",
+    return InvalidArgument("create-pools", "together with --resp",
                            "--create-pools creates pools for CL.THROTTLE, which needs --resp");
   }
   return {};
@@ -93,7 +93,7 @@ Status CheckSettings(const AgentSettings& s) {
         "--gossip");
   }
   return core::First(
-      {Requires(!s.pool_regions.empty(), "make-pools", !s.region.empty(), "--region"),
+      {Requires(!s.pool_regions.empty(), "create-pools", !s.region.empty(), "--region"),
        Requires(!s.global_endpoints.empty(), "global-endpoints", !s.region.empty(), "--region"),
        Requires(s.first_lease_wait.has_value(), "first-lease-wait", s.HasQuota(), "--region"),
        Requires(s.local_keys_max.has_value(), "local-max-keys", s.HasQuota(),

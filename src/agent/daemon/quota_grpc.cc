@@ -1,7 +1,6 @@
 // Loads the agent's rules, hands their limits and pools to the agent, and watches their files.
 #include "agent/daemon/quota_grpc.h"
 
-#include <algorithm>
 #include <filesystem>
 #include <map>
 #include <system_error>
@@ -9,7 +8,6 @@
 
 #include "agent/envoy/should_rate_limit.h"
 #include "agent/quota/allow.h"
-#include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
@@ -20,7 +18,6 @@ namespace {
 
 constexpr const char* kDefaultListen = "127.0.0.1:8081";
 constexpr Duration kRulesPollInterval = Seconds(1);
-constexpr Duration kFeatureLevelWait = Seconds(1);
 
 Result<envoy::RuleSettings> DefaultSettingsOf(const GrpcOptions& options) {
   const auto mode = limits::ParseMode(options.mode.value_or("leased"), "rules-mode");
@@ -41,47 +38,6 @@ bool CanBeReadAgain(const std::string& path) {
 }
 
 }  // namespace
-
-// Has the service enable central pools, which a new server has not done yet. The agent's callback
-// shares this object, because it may outlive the rules.
-class QuotaRules::FeatureLevelRequest : public std::enable_shared_from_this<FeatureLevelRequest> {
- public:
-  // Does nothing while an attempt is under way, or after one has succeeded.
-  void Attempt(agent::Agent& agent) {
-    {
-      const std::lock_guard lock(mutex_);
-      if (succeeded_ || std::exchange(under_way_, true)) {
-        return;
-      }
-    }
-    agent.RaiseFeatureLevel(
-        core::CentralMessages::kFirstLevel,
-        [self = shared_from_this()](const Status& status) { self->RecordOutcome(status); });
-  }
-
-  void WaitForAttempt() {
-    std::unique_lock lock(mutex_);
-    finished_.wait_for(lock, kFeatureLevelWait, [this] { return !under_way_; });
-  }
-
- private:
-  void RecordOutcome(const Status& status) {
-    const std::lock_guard lock(mutex_);
-    under_way_ = false;
-    succeeded_ = status.ok();
-    if (!status.ok() && std::exchange(logged_, status.error().code) != status.error().code) {
-      log::Warning("cannot raise the feature level for central rules error=\"{}\"",
-                   EscapeLine(status.error().message));
-    }
-    finished_.notify_all();
-  }
-
-  std::mutex mutex_;
-  std::condition_variable finished_;
-  bool under_way_ = false;
-  bool succeeded_ = false;
-  std::optional<ErrorCode> logged_;
-};
 
 void AddGrpcOptions(cli::Verb& verb, GrpcOptions& options) {
   verb.Text("--grpc", options.listen,
@@ -119,9 +75,7 @@ Result<std::optional<LoadedRules>> LoadRules(const GrpcOptions& options,
   }
   HF_ASSIGN_OR_RETURN(const envoy::RuleSettings defaults, DefaultSettingsOf(options));
   HF_ASSIGN_OR_RETURN(auto files, envoy::ReadRulesFiles(options.rules));
-  const envoy::RulesOptions parsing{.defaults = defaults,
-                                    .has_region = !region.empty(),
-                                    .agent_started_at = SystemClock().Wall()};
+  const envoy::RulesOptions parsing{.defaults = defaults, .has_region = !region.empty()};
   HF_ASSIGN_OR_RETURN(envoy::Rules rules, envoy::ParseRules(files, parsing));
   return std::optional(LoadedRules{parsing, std::move(files),
                                    std::make_shared<const envoy::Rules>(std::move(rules))});
@@ -136,7 +90,6 @@ QuotaRules::QuotaRules(const GrpcOptions& options, agent::Agent& agent, bool ser
     : path_(options.rules),
       serves_grpc_(serves_grpc),
       agent_(agent),
-      feature_level_(std::make_shared<FeatureLevelRequest>()),
       rules_(std::make_shared<const envoy::Rules>()) {}
 
 std::unique_ptr<QuotaRules> QuotaRules::Start(const GrpcOptions& options,
@@ -167,10 +120,7 @@ QuotaRules::~QuotaRules() {
 agent::GrpcFront::Methods QuotaRules::methods() {
   return {
       {agent::kAllow, agent::Allow(agent_)},
-      {envoy::kShouldRateLimit, envoy::ShouldRateLimit([this] { return CurrentRules(); }, agent_,
-                                                       [this](const std::string& pool) {
-                                                         return agent_.IgnoresOverrides(pool);
-                                                       })}};
+      {envoy::kShouldRateLimit, envoy::ShouldRateLimit([this] { return CurrentRules(); }, agent_)}};
 }
 
 std::shared_ptr<const envoy::Rules> QuotaRules::CurrentRules() const {
@@ -188,9 +138,6 @@ void QuotaRules::Reload() {
 void QuotaRules::Watch() {
   std::unique_lock lock(reload_mutex_);
   while (!stop_requested_.wait_for(lock, kRulesPollInterval, [this] { return stopping_; })) {
-    if (needs_central_pools_) {
-      feature_level_->Attempt(agent_);
-    }
     if (CanBeReadAgain(path_)) {
       if (const std::optional<Status> outcome = reloader_->Poll(envoy::ReadRulesFiles(path_))) {
         HandleReload(*outcome);
@@ -223,20 +170,11 @@ void QuotaRules::ApplyRules() {
     log::Warning("rules for Envoy have no effect until a restart opens the gRPC listener");
   }
   std::vector<std::string> pools;
-  // A descriptor that carries its own limit is central if its domain is.
-  needs_central_pools_ = std::ranges::any_of(rules.domains, [](const auto& domain) {
-    return domain.second.mode == limits::Mode::kCentral;
-  });
   for (const envoy::Rule* const rule : rules.FirstOfEachPool()) {
-    if (rule->kind == envoy::Rule::Kind::kOnDemand) {
-      needs_central_pools_ |= rule->settings.mode == limits::Mode::kCentral;
-    } else if (rule->pool.IsFixed() && rule->settings.mode != limits::Mode::kLocal) {
+    if (rule->kind != envoy::Rule::Kind::kOnDemand && rule->pool.IsFixed() &&
+        rule->settings.mode != limits::Mode::kLocal) {
       pools.push_back(rule->pool.ToString());
     }
-  }
-  if (needs_central_pools_) {
-    feature_level_->Attempt(agent_);
-    feature_level_->WaitForAttempt();
   }
   std::map<std::string, core::LimitSpec> local_limits;
   for (const auto& [name, limit] : rules.local_limits) {

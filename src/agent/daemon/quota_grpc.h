@@ -50,8 +50,7 @@ std::string GrpcAddressOf(const GrpcOptions& options, const std::optional<Loaded
 // are thread-safe.
 class QuotaRules {
  public:
-  // `agent` must outlive the result. Without rules, Envoy's calls fail and nothing is watched. If a
-  // rule is central, this waits up to a second for the service to enable central pools.
+  // `agent` must outlive the result. Without rules, Envoy's calls fail and nothing is watched.
   static std::unique_ptr<QuotaRules> Start(const GrpcOptions& options,
                                            std::optional<LoadedRules> rules, agent::Agent& agent);
   ~QuotaRules();
@@ -70,8 +69,6 @@ class QuotaRules {
   std::string Metrics() const;
 
  private:
-  class FeatureLevelRequest;
-
   QuotaRules(const GrpcOptions& options, agent::Agent& agent, bool serves_grpc);
   std::shared_ptr<const envoy::Rules> CurrentRules() const;
   void Watch();
@@ -82,7 +79,6 @@ class QuotaRules {
   const std::string path_;
   const bool serves_grpc_;
   agent::Agent& agent_;
-  const std::shared_ptr<FeatureLevelRequest> feature_level_;
 
   // Requests take only this mutex, so that they never wait for a file to be read.
   mutable std::mutex rules_mutex_;
@@ -92,7 +88,6 @@ class QuotaRules {
   std::mutex reload_mutex_;
   std::condition_variable stop_requested_;
   bool stopping_ = false;
-  bool needs_central_pools_ = false;
   std::optional<envoy::RulesReloader> reloader_;
   std::thread watcher_;
 };

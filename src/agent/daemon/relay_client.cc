@@ -22,7 +22,7 @@ constexpr Duration kSlowConnectionAgeMax = Seconds(20);
 Error ErrorOf(const grpc::Status& status) {
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
     return {ErrorCode::kUnsupported,
-            "it does not accept agents: it is older than this agent, or not a Holdfast node",
+            "it does not accept agents: check that it is a Holdfast node, and upgrade it",
             "endpoints",
             {}};
   }

@@ -12,7 +12,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "agent/envoy/on_demand.h"
-#include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/base/log_throttle.h"
@@ -30,7 +29,7 @@ using WireLimit = rls::RateLimitResponse::RateLimit;
 // created, so it is ignored for leased rules and for rules with a pool.
 Status ApplyOverride(const rls::RateLimitRequest& request, const rls::RateLimitDescriptor& wire,
                      const std::vector<Entry>& entries, const Rules& rules,
-                     const IgnoresOverrides& ignores_overrides, Descriptor& descriptor) {
+                     Descriptor& descriptor) {
   const auto domain = rules.domains.find(request.domain());
   const Rule* const matched = descriptor.rule;
   if (domain == rules.domains.end() || entries.empty() ||
@@ -48,7 +47,7 @@ Status ApplyOverride(const rls::RateLimitRequest& request, const rls::RateLimitD
   }
   const Limit limit{wire.limit().requests_per_unit(), static_cast<Unit>(unit)};
   descriptor.override_rule = std::make_unique<const Rule>(
-      MakeOverrideRule(request.domain(), entries, limit, matched, settings, ignores_overrides));
+      MakeOverrideRule(request.domain(), entries, limit, matched, settings));
   descriptor.rule = descriptor.override_rule.get();
   return {};
 }
@@ -117,25 +116,6 @@ void SetPrice(const rls::RateLimitRequest& request, const rls::RateLimitDescript
     price.action = TakeAction::kCharge;
   }
   descriptor.price = std::move(price);
-}
-
-// Only the window in which this agent started can have counts of an older release.
-void SetOldPrice(std::string_view domain, const std::vector<Entry>& entries, WallTime started_at,
-                 Descriptor& descriptor) {
-  const Rule& rule = *descriptor.rule;
-  if (!descriptor.price || !descriptor.price->is_override || rule.settings.mode != Mode::kCentral) {
-    return;
-  }
-  const Duration window = Seconds(static_cast<std::int64_t>(rule.definition->spec.period));
-  if (SystemClock().Wall().time_since_epoch() / window != started_at.time_since_epoch() / window) {
-    return;
-  }
-  const Rule old = MakeOldOverrideRule(domain, entries, *rule.limit, rule.settings);
-  descriptor.old_price = limits::Price{.pool = old.pool.Expand(entries),
-                                       .key = old.key.ExpandKey(entries),
-                                       .cost = descriptor.price->cost,
-                                       .action = descriptor.price->action,
-                                       .definition = old.definition};
 }
 
 std::uint32_t ClampToUint32(core::FineTokens number) {
@@ -217,8 +197,7 @@ bool Descriptor::IsAdjustment() const {
 }
 
 Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& request,
-                                                 const Rules& rules,
-                                                 const IgnoresOverrides& ignores_overrides) {
+                                                 const Rules& rules) {
   if (request.domain().empty()) {
     return InvalidArgument("domain", "not empty", "the domain is missing");
   }
@@ -238,9 +217,7 @@ Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& re
     Descriptor& descriptor = descriptors[i];
     descriptor.rule = rules.Find(request.domain(), entries[i]);
     if (wire.has_limit()) {
-      if (Status valid =
-              ApplyOverride(request, wire, entries[i], rules, ignores_overrides, descriptor);
-          !valid.ok()) {
+      if (Status valid = ApplyOverride(request, wire, entries[i], rules, descriptor); !valid.ok()) {
         return valid.error();
       }
     }
@@ -258,7 +235,6 @@ Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& re
       continue;
     }
     SetPrice(request, request.descriptors(static_cast<int>(i)), entries[i], descriptor);
-    SetOldPrice(request.domain(), entries[i], rules.agent_started_at, descriptor);
     descriptor.quota = descriptor.rule->quota_mode ? QuotaOf(entries[i]) : "";
   }
   return descriptors;

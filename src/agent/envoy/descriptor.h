@@ -26,8 +26,6 @@ struct Descriptor {
   std::unique_ptr<const Rule> override_rule;
   // It is empty if the result does not depend on a pool.
   std::optional<limits::Price> price;
-  // The bucket in which release 0.2.0 may have counted an override during the current window.
-  std::optional<limits::Price> old_price;
   // In quota mode, the descriptors with the same value are one quota. Otherwise it is empty.
   std::string quota;
 
@@ -45,8 +43,7 @@ struct Descriptor {
 // Validates a request, and finds the rule and the price of each descriptor. `rules` must outlive
 // the result.
 Result<std::vector<Descriptor>> MatchDescriptors(const rls::RateLimitRequest& request,
-                                                 const Rules& rules,
-                                                 const IgnoresOverrides& ignores_overrides);
+                                                 const Rules& rules);
 
 void WriteStatus(const Descriptor& descriptor, rls::RateLimitResponse_DescriptorStatus& status);
 

@@ -27,10 +27,9 @@ std::string OnDemandName(std::string path, const Rule& rule) {
   return path + suffix;
 }
 
-// Returns a rule whose key is the whole descriptor. The name of its pool has the one segment `name`
-// where a rule of the file has at least two.
-Rule MakeDescriptorRule(std::string_view domain, const std::string& name,
-                        const std::vector<Entry>& entries, Limit limit,
+// Returns a rule whose key is the whole descriptor. The name of its pool has the one segment
+// "override" where a rule of the file has at least two.
+Rule MakeDescriptorRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
                         const RuleSettings& settings) {
   Rule rule;
   rule.settings = settings;
@@ -44,7 +43,7 @@ Rule MakeDescriptorRule(std::string_view domain, const std::string& name,
     rule.key.AddValue(i, entries[i].key);
   }
   PoolName path = OnDemandPrefix(domain);
-  path.AddText("/" + name);
+  path.AddText("/override");
   DefineOnDemand(path, rule);
   return rule;
 }
@@ -100,32 +99,24 @@ void DefineOnDemand(const PoolName& path, Rule& rule) {
 }
 
 Rule MakeOverrideRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
-                      const Rule* matched, const RuleSettings& settings,
-                      const IgnoresOverrides& ignores_overrides) {
+                      const Rule* matched, const RuleSettings& settings) {
   Rule rule;
   rule.settings = settings;
   rule.limit = limit;
   if (limit.requests == 0) {
     rule.kind = Rule::Kind::kForbidden;
-  } else if (matched != nullptr && SharesCountWith(*matched, limit) &&
-             !(ignores_overrides && ignores_overrides(matched->pool.ToString()))) {
+  } else if (matched != nullptr && SharesCountWith(*matched, limit)) {
     rule.key = matched->key;
     DefineOnDemand(PoolName(), rule);
     rule.pool = matched->pool;
   } else {
-    rule = MakeDescriptorRule(domain, "override", entries, limit, settings);
+    rule = MakeDescriptorRule(domain, entries, limit, settings);
   }
   if (matched != nullptr) {
     rule.charge = matched->charge;
     rule.where = matched->where;
   }
   return rule;
-}
-
-Rule MakeOldOverrideRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
-                         const RuleSettings& settings) {
-  return MakeDescriptorRule(domain, "override-" + std::to_string(limit.requests), entries, limit,
-                            settings);
 }
 
 }  // namespace holdfast::envoy

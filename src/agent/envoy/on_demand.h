@@ -36,15 +36,9 @@ PoolName OnDemandPrefix(std::string_view domain);
 void DefineOnDemand(const PoolName& path, Rule& rule);
 
 // Returns the rule for a descriptor that carries its own limit. `matched` is the rule of the file,
-// or null. If that enforces a limit with the same unit in a pool that honors overrides, the result
-// has its pool and key. Otherwise it has a pool for the domain and the unit, in which the whole
-// descriptor is the key.
+// or null. If that enforces a limit with the same unit, the result has its pool and key. Otherwise
+// it has a pool for the domain and the unit, in which the whole descriptor is the key.
 Rule MakeOverrideRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
-                      const Rule* matched, const RuleSettings& settings,
-                      const IgnoresOverrides& ignores_overrides);
-
-// Returns the rule that release 0.2.0 made of such a descriptor, with one pool for each number.
-Rule MakeOldOverrideRule(std::string_view domain, const std::vector<Entry>& entries, Limit limit,
-                         const RuleSettings& settings);
+                      const Rule* matched, const RuleSettings& settings);
 
 }  // namespace holdfast::envoy

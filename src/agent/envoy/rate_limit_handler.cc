@@ -2,8 +2,7 @@
 // same time, and each batch pays entirely or not at all.
 //
 // 1. The ordinary rules are one batch. Each charge or refund is its own, so that it is never lost
-//    to a refusal, and so is each rule that counts refused hits. If overrides force the ordinary
-//    rules into several batches, those are checked first, and pay in a further stage.
+//    to a refusal, and so is each rule that counts refused hits.
 // 2. In quota mode, each quota is a batch. The request is refused only if all of them are.
 // 3. Each rule in shadow mode is a batch, whose refusal or failure is ignored.
 //
@@ -13,7 +12,6 @@
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
-#include <iterator>
 #include <map>
 #include <optional>
 #include <span>
@@ -23,7 +21,6 @@
 #include <vector>
 
 #include "agent/envoy/descriptor.h"
-#include "agent/envoy/old_counts.h"
 #include "common/base/check.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
@@ -55,8 +52,7 @@ Duration GroupRetryAfter(const DescriptorGroup& group) {
 
 enum class BatchAction : std::uint8_t {
   kPay,
-  kCheck,  // The batch can refuse the request, but spends nothing.
-  kRead,   // The batch only fills in the statuses.
+  kRead,  // The batch only fills in the statuses.
 };
 
 // One call of the limiter.
@@ -66,35 +62,21 @@ struct DescriptorBatch {
   std::optional<Error> error{};
 };
 
-// Below feature level 6, the service applies one definition of a pool to a whole group (R11).
-bool CanShareBatch(const limits::Price& a, const limits::Price& b) {
-  return !(a.is_override || b.is_override) || a.pool != b.pool || a.definition == nullptr ||
-         b.definition == nullptr || a.definition->mode != limits::Mode::kCentral ||
-         a.definition->spec == b.definition->spec;
-}
-
-// Returns the batches for the descriptors of a group that pay together. It is usually one.
-std::vector<DescriptorBatch> BatchesOf(const DescriptorGroup& group, BatchAction action) {
-  std::vector<DescriptorBatch> batches;
+// Adds the batch for the descriptors of a group that pay together, unless there are none.
+void AddBatch(const DescriptorGroup& group, BatchAction action,
+              std::vector<DescriptorBatch>& batches) {
+  DescriptorGroup members;
   for (Descriptor* const descriptor : group) {
     // A flood of refused requests must not reach the service only to fill in their statuses.
     const bool skipped =
         action == BatchAction::kRead && descriptor->rule->settings.mode == limits::Mode::kCentral;
-    if (!descriptor->price || descriptor->rule->shadow || descriptor->IsPaidAlone() || skipped) {
-      continue;
-    }
-    const auto fitting = std::ranges::find_if(batches, [&](const DescriptorBatch& batch) {
-      return std::ranges::all_of(batch.members, [&](const Descriptor* member) {
-        return CanShareBatch(*member->price, *descriptor->price);
-      });
-    });
-    if (fitting == batches.end()) {
-      batches.push_back({{descriptor}, action});
-    } else {
-      fitting->members.push_back(descriptor);
+    if (descriptor->price && !descriptor->rule->shadow && !descriptor->IsPaidAlone() && !skipped) {
+      members.push_back(descriptor);
     }
   }
-  return batches;
+  if (!members.empty()) {
+    batches.push_back({std::move(members), action});
+  }
 }
 
 void RecordDecision(limits::Decision decision, bool read_only, Descriptor& descriptor) {
@@ -129,7 +111,7 @@ class RequestEvaluator : public std::enable_shared_from_this<RequestEvaluator> {
   void Continue();
 
  private:
-  enum class Stage : std::uint8_t { kOrdinary, kChecked, kQuotas, kShadow, kDone };
+  enum class Stage : std::uint8_t { kOrdinary, kQuotas, kShadow, kDone };
 
   void PlanStage();
   void Send(DescriptorBatch& batch);
@@ -201,21 +183,11 @@ void RequestEvaluator::PlanStage() {
   const bool refused = IsOverLimit();
   switch (next_stage_) {
     case Stage::kOrdinary:
-      batches_ = BatchesOf(ordinary_, refused ? BatchAction::kRead : BatchAction::kPay);
-      next_stage_ = Stage::kQuotas;
-      if (batches_.size() > 1) {
-        batches_ = BatchesOf(ordinary_, BatchAction::kCheck);
-        next_stage_ = Stage::kChecked;
-      }
+      AddBatch(ordinary_, refused ? BatchAction::kRead : BatchAction::kPay, batches_);
       for (Descriptor& descriptor : descriptors_) {
         if (descriptor.IsPaidAlone()) {
           batches_.push_back({{&descriptor}});
         }
-      }
-      return;
-    case Stage::kChecked:
-      if (!refused && !IsUndecided(ordinary_)) {
-        batches_ = BatchesOf(ordinary_, BatchAction::kPay);
       }
       next_stage_ = Stage::kQuotas;
       return;
@@ -223,7 +195,7 @@ void RequestEvaluator::PlanStage() {
       for (const auto& [name, quota] : quotas_) {
         const BatchAction action =
             refused || AnyOverLimit(quota) ? BatchAction::kRead : BatchAction::kPay;
-        std::ranges::move(BatchesOf(quota, action), std::back_inserter(batches_));
+        AddBatch(quota, action, batches_);
       }
       next_stage_ = Stage::kShadow;
       return;
@@ -242,31 +214,22 @@ void RequestEvaluator::PlanStage() {
 }
 
 void RequestEvaluator::Send(DescriptorBatch& batch) {
-  const auto adapt = [&](limits::Price price) {
+  std::vector<limits::Price> prices;
+  prices.reserve(batch.members.size());
+  for (const Descriptor* const descriptor : batch.members) {
+    limits::Price& price = prices.emplace_back(*descriptor->price);
     if (batch.action == BatchAction::kRead) {
       price.action = core::TakeAction::kTake;
       price.cost = 0;
-    } else if (batch.action == BatchAction::kCheck) {
-      price.action = core::TakeAction::kCheck;
     }
-    return price;
-  };
-  std::vector<limits::Price> prices;
-  std::vector<OldCount> old_counts;
-  prices.reserve(batch.members.size());
-  for (const Descriptor* const descriptor : batch.members) {
-    if (descriptor->old_price) {
-      old_counts.push_back({prices.size(), adapt(*descriptor->old_price)});
-    }
-    prices.push_back(adapt(*descriptor->price));
   }
   BootTime deadline = deadline_;
   if (batch.members.front()->rule->shadow) {
     // A rule that cannot refuse must not bring the response close to Envoy's timeout.
     deadline -= std::max(deadline - BootNow(), Duration{}) / 2;
   }
-  DecideWithOldCounts(
-      limiter_, std::move(prices), std::move(old_counts), deadline,
+  limiter_.Decide(
+      std::move(prices), deadline,
       [self = shared_from_this(), &batch](const Result<std::vector<limits::Decision>>& decisions) {
         const bool read_only = batch.action == BatchAction::kRead;
         if (decisions.ok()) {
@@ -327,15 +290,14 @@ Result<rls::RateLimitResponse> RequestEvaluator::MakeResponse() const {
 }  // namespace
 
 void HandleRateLimitRequest(const rls::RateLimitRequest& request,
-                            std::shared_ptr<const Rules> rules, const Backend& backend,
+                            std::shared_ptr<const Rules> rules, limits::Limiter& limiter,
                             BootTime deadline, double jitter, ResponseCallback done) {
-  Result<std::vector<Descriptor>> descriptors =
-      MatchDescriptors(request, *rules, backend.ignores_overrides);
+  Result<std::vector<Descriptor>> descriptors = MatchDescriptors(request, *rules);
   if (!descriptors.ok()) {
     return done(descriptors.error());
   }
-  std::make_shared<RequestEvaluator>(std::move(*descriptors), std::move(rules), backend.limiter,
-                                     deadline, jitter, std::move(done))
+  std::make_shared<RequestEvaluator>(std::move(*descriptors), std::move(rules), limiter, deadline,
+                                     jitter, std::move(done))
       ->Continue();
 }
 

@@ -62,12 +62,16 @@ class MeteredLimiter : public limits::Limiter {
 
   Result<std::vector<limits::Decision>> DecideNow(const std::vector<limits::Price>& prices) {
     std::map<Bucket, core::BucketChange> changes;
+    overrides_.clear();
     for (const limits::Price& price : prices) {
       EXPECT_TRUE(core::Check(limits::ToTakeLine(price)).ok()) << price.pool;
       if (failing.contains(price.pool)) {
-        return UnsupportedError("the feature level is too low");
+        return UnsupportedError("the service refuses the request");
       }
-      if (price.definition != nullptr) {
+      if (price.is_override) {
+        pools.try_emplace(price.pool, *price.definition);
+        overrides_[{price.pool, price.key}] = *price.definition;
+      } else if (price.definition != nullptr) {
         pools[price.pool] = *price.definition;
       }
       changes[{price.pool, price.key}].Add(price.action, price.cost);
@@ -93,7 +97,7 @@ class MeteredLimiter : public limits::Limiter {
     if (pool == pools.end()) {
       return {.reason = Reason::kNoPool};
     }
-    const auto& [mode, spec] = pool->second;
+    const auto& [mode, spec] = overrides_.contains(bucket) ? overrides_[bucket] : pool->second;
     if (const auto found = refusing.find(bucket.first); found != refusing.end()) {
       return {.admitted = found->second == Reason::kUnavailable && spec.allow_when_unavailable,
               .reason = found->second,
@@ -110,6 +114,7 @@ class MeteredLimiter : public limits::Limiter {
   }
 
   std::map<Bucket, core::FineTokens> full_at_;
+  std::map<Bucket, limits::Definition> overrides_;  // Those of the current call.
 };
 
 class HandlerTest : public testing::Test {
@@ -146,7 +151,7 @@ class HandlerTest : public testing::Test {
 
   void Start(const rls::RateLimitRequest& request) {
     result_.reset();
-    HandleRateLimitRequest(request, rules_, {limiter_}, deadline_, 0,
+    HandleRateLimitRequest(request, rules_, limiter_, deadline_, 0,
                            [this](Result<Response> result) {
                              EXPECT_FALSE(result_.has_value()) << "a second response";
                              result_ = std::move(result);
@@ -471,6 +476,7 @@ TEST_F(OnDemandRules, OverridesOfOnePoolInOneRequestKeepTheirLimitsAndPayTogethe
   EXPECT_EQ(Handle(request), "OK: OK OK");
   EXPECT_EQ(Handle(request), "OVER: OVER OK");
   EXPECT_EQ(Status(1), "8 of 10/MINUTE, reset 50s");
+  EXPECT_EQ(limiter_.calls, 3) << "no other request can come between a check and its payment";
   EXPECT_EQ(Send({{"ip", "large"}}), "OVER: OVER") << "the key has one count";
 }
 

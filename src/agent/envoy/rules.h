@@ -77,9 +77,6 @@ struct Rule {
   }
 };
 
-// Returns whether the service would ignore an override for this pool. It may be null.
-using IgnoresOverrides = std::function<bool(const std::string& pool)>;
-
 // An entry of `limits`, which every front of the agent can use as a pool.
 struct LocalLimit {
   core::LimitSpec spec;
@@ -112,7 +109,6 @@ class Rules {
   std::map<std::string, LocalLimit> local_limits;
   // One sentence for each key that the files contain in a place where it has no effect.
   std::vector<std::string> warnings;
-  WallTime agent_started_at{};
 
  private:
   struct Pattern {

@@ -455,7 +455,6 @@ Result<OnUnavailable> ParseOnUnavailable(std::string_view text, const std::strin
 
 Result<Rules> ParseRules(const std::vector<RulesText>& files, const RulesOptions& options) {
   Rules rules;
-  rules.agent_started_at = options.agent_started_at;
   std::vector<std::pair<Reader, YAML::Node>> documents;
   for (const RulesText& file : files) {
     const Result<std::vector<YAML::Node>> loaded = DocumentsOf(file);

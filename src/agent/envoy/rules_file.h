@@ -22,7 +22,6 @@ struct RulesText {
 struct RulesOptions {
   RuleSettings defaults{};
   bool has_region = true;  // Without a region, a leased rule is an error.
-  WallTime agent_started_at{};
 };
 
 // Parses "error", "allow" or "deny". The error names `field`.

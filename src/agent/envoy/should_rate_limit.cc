@@ -12,11 +12,10 @@ namespace holdfast::envoy {
 
 namespace rls = ::envoy::service::ratelimit::v3;
 
-agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter,
-                                         IgnoresOverrides ignores_overrides) {
+agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter) {
   return agent::MethodOf<rls::RateLimitRequest, rls::RateLimitResponse>(
-      [source = std::move(source), backend = Backend{limiter, std::move(ignores_overrides)}](
-          const rls::RateLimitRequest& request, BootTime deadline, ResponseCallback done) {
+      [source = std::move(source), &limiter](const rls::RateLimitRequest& request,
+                                             BootTime deadline, ResponseCallback done) {
         std::shared_ptr<const Rules> rules = source();
         if (rules->domains.empty()) {
           return done(UnsupportedError(
@@ -25,7 +24,7 @@ agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& li
         }
         thread_local std::minstd_rand random{std::random_device{}()};
         const double jitter = std::uniform_real_distribution<double>(0, 1)(random);
-        HandleRateLimitRequest(request, std::move(rules), backend, deadline, jitter,
+        HandleRateLimitRequest(request, std::move(rules), limiter, deadline, jitter,
                                std::move(done));
       });
 }

@@ -19,7 +19,6 @@ using RulesSource = std::function<std::shared_ptr<const Rules>()>;
 
 // Returns the method. While the rules have no domain every call fails, so that forgetting --rules
 // admits nothing. `limiter` must outlive the method.
-agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter,
-                                         IgnoresOverrides ignores_overrides);
+agent::GrpcFront::Method ShouldRateLimit(RulesSource source, limits::Limiter& limiter);
 
 }  // namespace holdfast::envoy

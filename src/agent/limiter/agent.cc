@@ -240,12 +240,8 @@ Status Agent::CheckReady() const {
 
 void Agent::OnLeasedPoolCreated(const std::string& pool) {
   parts_->router->OnLeasedPoolCreated(pool, parts_->clock.Now());
-  // The service has just responded, and may have a higher feature level than at the last renewal.
+  // The service has just responded, so an earlier failure of a renewal is out of date.
   parts_->dispatcher->SetRenewalsFailing(false);
-}
-
-bool Agent::IgnoresOverrides(const std::string& pool) const {
-  return parts_->router->IgnoresOverrides(pool);
 }
 
 std::string Agent::Metrics() const {
@@ -255,10 +251,6 @@ std::string Agent::Metrics() const {
 void Agent::CallService(client::RawRequest request, Duration timeout, ResponseCallback done) {
   parts_->dispatcher->lease_caller(timeout)(std::move(request), client::Repeat::kIdempotent,
                                             std::move(done));
-}
-
-void Agent::RaiseFeatureLevel(std::uint32_t level, std::function<void(Status)> done) {
-  EnsureFeatureLevel(parts_->dispatcher->caller(), level, std::move(done));
 }
 
 void Agent::StopWaiting() {

@@ -73,10 +73,6 @@ class Agent final : public limits::Limiter {
   // next request then waits for a lease, even if the pool was missing a moment ago.
   void OnLeasedPoolCreated(const std::string& pool);
 
-  // Whether the service would ignore an override for this pool on demand, because an administrator
-  // has defined it and the feature level is below 6. The agent learns that with a delay.
-  bool IgnoresOverrides(const std::string& pool) const;
-
   // Returns the agent's metrics in the Prometheus text format.
   std::string Metrics() const;
 
@@ -84,11 +80,6 @@ class Agent final : public limits::Limiter {
   // `done` is called once, on one of the agent's threads, unless the agent is destroyed first.
   using ResponseCallback = std::function<void(const Result<std::string>&)>;
   void CallService(client::RawRequest request, Duration timeout, ResponseCallback done);
-
-  // Raises the feature level of a single server, unless it is high enough. For a cluster, or
-  // without the right to do so, the error says which command an administrator must run. `done` is
-  // called as for CallService().
-  void RaiseFeatureLevel(std::uint32_t level, std::function<void(Status)> done);
 
   // Completes every waiting request before it returns, and every later one at once, as if the
   // service were unavailable. It must not be called from a callback of the agent.

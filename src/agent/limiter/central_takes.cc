@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <span>
 
 #include "absl/hash/hash.h"
 #include "common/base/check.h"
@@ -105,13 +106,6 @@ bool CentralTakes::Passes(core::TakeAction action, const core::LimitSpec& spec, 
   return spec.shadow || (outcome == Outcome::kUnavailable && spec.allow_when_unavailable);
 }
 
-bool CentralTakes::NeedPlansLevel(std::span<const core::TakeLine> lines) {
-  return std::any_of(lines.begin(), lines.end(), [](const core::TakeLine& line) {
-    return line.wait != Duration{} || line.window.has_value() ||
-           (line.definition.has_value() && line.definition->NeedsPlansLevel());
-  });
-}
-
 void CentralTakes::Submit(Take take, BootTime now) {
   HF_CHECK(!take.lines.empty() && take.lines.size() <= core::kTakeGroupLinesMax,
            "a take has 1 to kTakeGroupLinesMax lines");
@@ -130,19 +124,16 @@ void CentralTakes::Submit(Take take, BootTime now) {
     is_outage_ = true;
     return Emit(take, {.outcome = Outcome::kUnavailable});
   }
-  const bool needs_level = NeedPlansLevel(take.lines);
   // A take that has to wait for another response first gets that time on top.
-  const bool is_held_back = health_.is_reachable() && ((needs_level && !has_plans_level_) ||
-                                                       IsBlocked(take, {}, /*overlaps=*/true));
+  const bool is_held_back = health_.is_reachable() && IsBlocked(take, {}, /*overlaps=*/true);
   const Duration extra = round_trips_.empty() ? timeout : std::min(RoundTrip(), timeout);
   const BootTime times_out_at = now + timeout + (is_held_back ? extra : Duration{});
   take.deadline = std::min(take.deadline, times_out_at);
-  takes_that_need_level_ += needs_level ? 1 : 0;
   const std::uint64_t serial = ++last_serial_;
   waiting_lines_ += take.lines.size();
   deadlines_.emplace(take.deadline, serial);
   pending_.emplace_hint(pending_.end(), serial,
-                        Pending{std::move(take), timeout, times_out_at, needs_level, responses_,
+                        Pending{std::move(take), timeout, times_out_at, responses_,
                                 queue_.insert(queue_.end(), serial)});
 }
 
@@ -178,7 +169,6 @@ void CentralTakes::Complete(std::uint64_t serial, Completion completion) {
   }
   deadlines_.erase({pending.take.deadline, serial});
   waiting_lines_ -= pending.take.lines.size();
-  takes_that_need_level_ -= pending.needs_level ? 1 : 0;
   Emit(pending.take, std::move(completion));
   pending_.erase(found);
 }
@@ -248,7 +238,6 @@ void CentralTakes::OnResponse(std::uint64_t command, std::vector<core::TakeResul
     round_trips_.pop_front();
   }
   measured_at_ = now;
-  has_plans_level_ = has_plans_level_ || ended->tests_level;
   std::size_t first = 0;
   for (const Group& group : ended->groups) {
     const auto lines = std::span(ended->lines).subspan(first, group.lines);
@@ -304,8 +293,6 @@ void CentralTakes::OnFailure(std::uint64_t command, const Error& error, BootTime
   RecordResponse();
   if (error.code == ErrorCode::kPermissionDenied) {
     OnPermissionDenied(*ended, error, now);
-  } else if (error.code == ErrorCode::kUnsupported && NeedPlansLevel(ended->lines)) {
-    OnLevelRefused(*ended, error);
   } else {
     const bool is_overloaded = error.code == ErrorCode::kOverloaded;
     CompleteAll(*ended, is_overloaded ? Outcome::kOverloaded : Outcome::kFailed, error);
@@ -335,16 +322,6 @@ void CentralTakes::OnNoResponse(const InFlight& command, const Error& error, Boo
   }
 }
 
-// A service that had the level can lack it again, if it has been replaced or restored.
-void CentralTakes::OnLevelRefused(const InFlight& command, const Error& error) {
-  has_plans_level_ = false;
-  if (command.tests_level) {
-    CompleteAll(command, Outcome::kFailed, error);
-  } else {
-    Requeue(command);
-  }
-}
-
 // Returns the takes whose callers are still waiting to the front of the queue.
 void CentralTakes::Requeue(const InFlight& command) {
   const auto front = queue_.begin();
@@ -365,10 +342,6 @@ void CentralTakes::OnPermissionDenied(const InFlight& command, const Error& erro
   } else {
     Requeue(command);
   }
-}
-
-bool CentralTakes::NeedsLevelTest(const Pending& pending) const {
-  return pending.needs_level && !has_plans_level_;
 }
 
 bool CentralTakes::NeedsPermissionTest(const Take& take, BootTime now) const {
@@ -395,9 +368,8 @@ bool CentralTakes::IsBlocked(const Take& take, const BucketSet& passed_over, boo
     const auto is_busy = [&](std::uint64_t order) {
       const std::size_t hash = HashOfOrder(line, order);
       return passed_over.contains(hash) ||
-             std::any_of(in_flight_.begin(), in_flight_.end(), [&](const auto& entry) {
-               return !entry.second.tests_level && entry.second.buckets.contains(hash);
-             });
+             std::any_of(in_flight_.begin(), in_flight_.end(),
+                         [&](const auto& entry) { return entry.second.buckets.contains(hash); });
     };
     return overlaps ? is_busy(kAfterTimeout) || (take.pipeline != 0 && is_busy(take.pipeline)) ||
                           (line.wait != Duration{} && is_busy(kTurns))
@@ -419,16 +391,14 @@ Duration CentralTakes::RoundTrip() const {
 std::size_t CentralTakes::LinesInFlight() const {
   std::size_t lines = 0;
   for (const auto& [id, command] : in_flight_) {
-    lines += command.tests_level ? 0 : command.lines.size();
+    lines += command.lines.size();
   }
   return lines;
 }
 
-std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool tests_level, bool overlaps,
-                                                     BootTime now) {
+std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool overlaps, BootTime now) {
   const std::size_t room =
-      std::min(core::kTakeLinesMax,
-               options_.commands_max * core::kTakeLinesMax - (tests_level ? 0 : LinesInFlight()));
+      std::min(core::kTakeLinesMax, options_.commands_max * core::kTakeLinesMax - LinesInFlight());
   const bool is_measured =
       round_trips_.size() == kRoundTripsKept && now < measured_at_ + kRoundTripLifetime;
   const BootTime response_at = is_measured ? now + RoundTrip() : now;
@@ -444,15 +414,12 @@ std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool tests_level, bool over
   for (const std::uint64_t serial : queue_) {
     const Pending& pending = pending_.at(serial);
     const Take& take = pending.take;
-    if (NeedsLevelTest(pending) != tests_level) {
-      continue;
-    }
     if (IsHopeless(pending, response_at)) {
       hopeless_.push_back(serial);
       continue;
     }
     // Stopping at such a take would let two commands keep cutting each other short.
-    if (!tests_level && IsBlocked(take, passed_over, overlaps)) {
+    if (IsBlocked(take, passed_over, overlaps)) {
       AddOrders(take, passed_over);
       lines_passed_over += take.lines.size();
       is_queue_blocked_ = lines_passed_over > kLinesSearchedAgainMax;
@@ -483,9 +450,7 @@ std::vector<std::uint64_t> CentralTakes::ChooseTakes(bool tests_level, bool over
 void CentralTakes::Send(const std::vector<std::uint64_t>& serials, BootTime now) {
   const std::uint64_t id = ++counts_.commands;
   const Take& first = pending_.at(serials.front()).take;
-  InFlight command{.sent_at = now,
-                   .tests_permission = NeedsPermissionTest(first, now),
-                   .tests_level = NeedsLevelTest(pending_.at(serials.front()))};
+  InFlight command{.sent_at = now, .tests_permission = NeedsPermissionTest(first, now)};
   command.deadline = health_.is_reachable() ? now + kCommandTimeoutMin : now;
   for (const std::uint64_t serial : serials) {
     Pending& pending = pending_.at(serial);
@@ -505,19 +470,13 @@ void CentralTakes::Send(const std::vector<std::uint64_t>& serials, BootTime now)
   // A refusal may have been cached while a refund was waiting in the queue.
   refusals_.ForgetRefunded(command.lines);
   next_overlap_at_ = now + kOverlapInterval;
-  output_.commands.push_back(
-      {id, command.lines, command.deadline, std::nullopt, command.tests_level});
+  output_.commands.push_back({id, command.lines, command.deadline});
   in_flight_.emplace(id, std::move(command));
 }
 
 void CentralTakes::SendQueued(BootTime now) {
-  const auto level_tests = [this] {
-    return static_cast<std::size_t>(
-        std::count_if(in_flight_.begin(), in_flight_.end(),
-                      [](const auto& entry) { return entry.second.tests_level; }));
-  };
-  const auto send_next = [&](bool tests_level, bool overlaps = false) {
-    const std::vector<std::uint64_t> serials = ChooseTakes(tests_level, overlaps, now);
+  const auto send_next = [&](bool overlaps) {
+    const std::vector<std::uint64_t> serials = ChooseTakes(overlaps, now);
     if (!serials.empty()) {
       Send(serials, now);
     }
@@ -531,16 +490,12 @@ void CentralTakes::SendQueued(BootTime now) {
     }
     return !serials.empty();
   };
-  if (!has_plans_level_ && takes_that_need_level_ > 0 && level_tests() == 0) {
-    send_next(/*tests_level=*/true);
-  }
-  while (!queue_.empty() && !is_queue_blocked_ &&
-         in_flight_.size() - level_tests() < options_.commands_max &&
-         send_next(/*tests_level=*/false)) {
+  while (!queue_.empty() && !is_queue_blocked_ && in_flight_.size() < options_.commands_max &&
+         send_next(/*overlaps=*/false)) {
   }
   if (!queue_.empty() && now >= next_overlap_at_ && MayOverlap(now)) {
     next_overlap_at_ = now + kOverlapInterval;
-    send_next(/*tests_level=*/false, /*overlaps=*/true);
+    send_next(/*overlaps=*/true);
   }
 }
 

@@ -16,7 +16,6 @@
 #include <map>
 #include <optional>
 #include <set>
-#include <span>
 #include <utility>
 #include <vector>
 
@@ -61,9 +60,6 @@ class CentralTakes {
     // A command without lines only finds out whether the service is back. This line, which changes
     // nothing, can be sent for it. The response is reported without results.
     std::optional<core::TakeLine> probe{};
-    // The lines need feature level 6, which the service is not known to have. A server of an older
-    // release would ignore their new fields, so it must not get them.
-    bool tests_level = false;
   };
 
   enum class Outcome : std::uint8_t {
@@ -125,18 +121,15 @@ class CentralTakes {
   // Whether the service is away, and a caller has had to do without it.
   bool is_outage() const { return is_outage_; }
 
-  // Whether the service refuses these lines below feature level 6. It never refuses an override.
-  static bool NeedPlansLevel(std::span<const core::TakeLine> lines);
   // Whether a line passes if the service has not decided it, for the reason `outcome` (R6).
   static bool Passes(core::TakeAction action, const core::LimitSpec& spec, Outcome outcome);
 
  private:
   using BucketSet = absl::flat_hash_set<std::size_t>;  // The hashes of buckets and orders.
   struct Pending {
-    Take take;                // Its deadline includes `timeout`.
-    Duration timeout{};       // That of its pools.
-    BootTime times_out_at{};  // It ignores the caller's own deadline.
-    bool needs_level = false;
+    Take take;                           // Its deadline includes `timeout`.
+    Duration timeout{};                  // That of its pools.
+    BootTime times_out_at{};             // It ignores the caller's own deadline.
     std::uint64_t responses_before = 0;  // The value of `responses_` at its arrival.
     // The take's place in `queue_`, unless it is in flight.
     std::optional<std::list<std::uint64_t>::iterator> queued{};
@@ -159,7 +152,6 @@ class CentralTakes {
     // Whether all takes name the same pools, so that a denial of permission concerns each of them.
     bool is_uniform = true;
     bool tests_permission = false;
-    bool tests_level = false;
   };
 
   void Complete(std::uint64_t serial, Completion completion);
@@ -170,9 +162,7 @@ class CentralTakes {
   void CompleteAll(const InFlight& command, Outcome outcome, const Error& error);
   void OnPermissionDenied(const InFlight& command, const Error& error, BootTime now);
   void OnNoResponse(const InFlight& command, const Error& error, BootTime now);
-  void OnLevelRefused(const InFlight& command, const Error& error);
   void RecordResponse();
-  bool NeedsLevelTest(const Pending& pending) const;
   bool NeedsPermissionTest(const Take& take, BootTime now) const;
   std::uint64_t ChooseProbe(BootTime now) const;
   bool IsBlocked(const Take& take, const BucketSet& passed_over, bool overlaps) const;
@@ -180,7 +170,7 @@ class CentralTakes {
   bool MayOverlap(BootTime now) const;
   Duration RoundTrip() const;
   std::size_t LinesInFlight() const;
-  std::vector<std::uint64_t> ChooseTakes(bool tests_level, bool overlaps, BootTime now);
+  std::vector<std::uint64_t> ChooseTakes(bool overlaps, BootTime now);
   void Expire(std::uint64_t serial, BootTime now);
   void SendQueued(BootTime now);
   void SendProbe(BootTime now);
@@ -209,11 +199,6 @@ class CentralTakes {
   bool is_outage_ = false;
   core::TakeLine probe_;
   Duration longest_timeout_{};  // Of the takes since the last response.
-
-  // The service refuses a whole command if one line is above its feature level. Until it has
-  // accepted such a line, those takes have a command of their own, which holds up no other.
-  bool has_plans_level_ = false;
-  std::size_t takes_that_need_level_ = 0;
 
   // The service denies a whole command if one pool is forbidden. For a while after that, takes
   // share a command only if they name the same pools, or pools that are known to be permitted.

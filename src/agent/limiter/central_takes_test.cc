@@ -383,33 +383,11 @@ TEST_F(CentralTakesTest, ACachedRefusalReportsWhatTheOtherBucketsHaveLeft) {
   EXPECT_FALSE(site.admitted);
 }
 
-TEST_F(CentralTakesTest, TakesAboveTheFeatureLevelFailAloneAndDelayNobody) {
-  const core::TakeLine waits{.pool = "api", .key = "a", .wait = Seconds(1)};
-  const Error too_low{ErrorCode::kUnsupported, "needs level 6", "level", {}};
-  const std::uint64_t first = Queue(waits);
-  Queue({"api", "a"});
-  Advance();
+TEST_F(CentralTakesTest, TheFirstTakeThatWaitsSharesACommandWithOthers) {
+  Queue({.pool = "api", .key = "a", .wait = Seconds(1)});
   Submit({"api", "b"});
-  const std::uint64_t second = Submit(waits);
-  ASSERT_EQ(commands.size(), 3U) << "the test takes no slot and holds no bucket";
-  EXPECT_TRUE(commands[0].tests_level);
-  EXPECT_FALSE(CentralTakes::NeedPlansLevel(commands[1].lines));
-  Admit(commands[1]);
-  Admit(commands[2]);
-  Fail(commands[0], too_low);
-  EXPECT_EQ(completions.at(first).error.field, "level");
-  Admit(commands.at(3));
-  EXPECT_TRUE(completions.at(second).admitted);
-
-  // They now share commands, until the service turns out to lack the level after all.
-  const std::uint64_t third = Queue(waits);
-  const std::uint64_t plain = Submit({"api", "b"});
-  ASSERT_EQ(commands.at(4).lines.size(), 2U);
-  Fail(commands[4], too_low);
-  Fail(commands.at(5), too_low);
-  Admit(commands.at(6));
-  EXPECT_EQ(completions.at(third).outcome, Outcome::kFailed);
-  EXPECT_TRUE(completions.at(plain).admitted);
+  ASSERT_EQ(commands.size(), 1U);
+  EXPECT_EQ(commands[0].lines.size(), 2U);
 }
 
 TEST_F(CentralTakesTest, AForbiddenPoolFailsOnlyItsOwnCallers) {

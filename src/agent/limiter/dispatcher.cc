@@ -152,13 +152,8 @@ void Dispatcher::Advance(BootTime now, std::vector<client::Outgoing>& out) {
     RunMaintenance(now);
   }
   WaitingRequests::Output output = waiting_.Advance(now);
-  for (SentTake& take : std::exchange(checked_, {})) {
-    take.checks_release = false;
-    Send(std::move(take), out);
-  }
   for (CentralTakes::Command& command : output.commands) {
-    const bool checks_release = command.tests_level;
-    Send({std::move(command), runner_.shared().endpoints.current(), checks_release}, out);
+    Send({std::move(command), runner_.shared().endpoints.current()}, out);
   }
   LogOutage(now);
   for (const std::string& name : output.lookups) {
@@ -174,9 +169,7 @@ void Dispatcher::Send(SentTake take, std::vector<client::Outgoing>& out) {
   const CentralTakes::Command& command = take.command;
   const client::AttemptOrder attempt{client::AttemptId{++runner_.shared().attempts_made},
                                      take.endpoint, command.deadline};
-  if (take.checks_release) {
-    out.push_back({attempt, EncodeReleaseCheck(name_space_, command.lines.front().pool)});
-  } else if (command.probe.has_value()) {
+  if (command.probe.has_value()) {
     out.push_back({attempt, EncodeTakeCommand(name_space_, {*command.probe})});
   } else {
     out.push_back({attempt, EncodeTakeCommand(name_space_, command.lines)});
@@ -308,9 +301,6 @@ void Dispatcher::OnReply(client::AttemptId attempt, const client::Reply& reply, 
     return;
   }
   expects_service_ = true;
-  if (sent.mapped().checks_release) {
-    return checked_.push_back(std::move(sent.mapped()));
-  }
   const CentralTakes::Command& command = sent.mapped().command;
   if (command.probe.has_value()) {
     return waiting_.takes().OnResponse(command.id, {}, now);
@@ -330,38 +320,9 @@ void Dispatcher::OnFailure(client::AttemptId attempt, const client::Failure& fai
   if (sent.empty()) {
     return;
   }
-  if (sent.mapped().checks_release) {
-    OnReleaseCheckFailed(std::move(sent.mapped()), failure, now);
-  } else {
-    OnCommandFailed(sent.mapped(), failure, now);
-  }
-}
-
-void Dispatcher::OnReleaseCheckFailed(SentTake take, const client::Failure& failure, BootTime now) {
-  if (failure.kind == client::FailureKind::kUnknown) {
-    // The lines have not been sent, so they can have spent nothing.
-    OnCommandFailed(
-        take, {client::FailureKind::kNothingDone, UnavailableError(failure.error.message)}, now);
-  } else if (failure.kind == client::FailureKind::kNothingDone) {
-    OnCommandFailed(take, failure, now);
-  } else if (failure.error.code == ErrorCode::kUnsupported && failure.error.field.empty()) {
-    waiting_.takes().OnFailure(take.command.id, OlderServerError(), now);
-  } else {
-    // The server knows the method. The take itself raises its level, or is refused.
-    checked_.push_back(std::move(take));
-  }
-}
-
-void Dispatcher::OnCommandFailed(const SentTake& take, const client::Failure& failure,
-                                 BootTime now) {
+  const SentTake& take = sent.mapped();
   const CentralTakes::Command& command = take.command;
   const bool is_probe = command.probe.has_value();
-  if (failure.kind == client::FailureKind::kFinal &&
-      failure.error.code == ErrorCode::kUnsupported && !is_probe &&
-      !CentralTakes::NeedPlansLevel(command.lines) &&
-      (failure.error.field == "level" || failure.error.field.empty())) {
-    return RaiseLevelFor(command.id, failure.error);
-  }
   if (!is_probe && !outage_since_.has_value() && take_warnings_.Allow()) {
     log::Warning("a take for central pools has failed code={} error=\"{}\"",
                  ErrorCodeName(failure.error.code), failure.error.message);
@@ -375,24 +336,6 @@ void Dispatcher::OnCommandFailed(const SentTake& take, const client::Failure& fa
     runner_.shared().endpoints.Failed(take.endpoint, now);
   }
   waiting_.takes().OnFailure(command.id, error, now);
-}
-
-// The service has done nothing, so the takes can be sent again once the level is high enough. A
-// refusal without a field comes from a node that does not know central pools at all.
-void Dispatcher::RaiseLevelFor(std::uint64_t command, const Error& refusal) {
-  const auto on_done = [this, command, refusal](const Status& raised) {
-    Error error = raised.ok() ? refusal : raised.error();
-    if (raised.ok() && refusal.field == "level") {
-      error.code = ErrorCode::kUnavailable;
-    }
-    Post([this, command, error](BootTime now) {
-      if (error.code != ErrorCode::kUnavailable && take_warnings_.Allow()) {
-        log::Warning("central pools cannot be used error=\"{}\"", error.message);
-      }
-      waiting_.takes().OnFailure(command, error, now);
-    });
-  };
-  EnsureFeatureLevel(caller(), core::CentralMessages::kFirstLevel, on_done);
 }
 
 }  // namespace holdfast::agent

@@ -65,16 +65,12 @@ class Dispatcher final : public client::Machine {
   struct SentTake {
     CentralTakes::Command command;
     std::size_t endpoint = 0;
-    // The attempt only checks the server's release. The command's lines have not been sent yet.
-    bool checks_release = false;
   };
 
   // Runs `task` on the runner's thread, outside of any machine, and then calls Advance().
   void Post(std::function<void(BootTime now)> task);
   void AcceptSubmitted(BootTime now);
   void Send(SentTake take, std::vector<client::Outgoing>& out);
-  void OnReleaseCheckFailed(SentTake take, const client::Failure& failure, BootTime now);
-  void OnCommandFailed(const SentTake& take, const client::Failure& failure, BootTime now);
   void LogOutage(BootTime now);
   void RunMaintenance(BootTime now);
   void StartListing();
@@ -83,7 +79,6 @@ class Dispatcher final : public client::Machine {
   void StartLookup(const std::string& name);
   void RequestLeases(std::vector<WaitingRequests::LeaseRequest> requests);
   void OnLeaseSettled(const std::string& pool, BootTime now);
-  void RaiseLevelFor(std::uint64_t command, const Error& refusal);
 
   client::Runner& runner_;
   client::Runner& lease_runner_;
@@ -97,7 +92,6 @@ class Dispatcher final : public client::Machine {
   KeptPools kept_;
   bool renewals_failing_ = false;
   std::map<client::AttemptId, SentTake> sent_;
-  std::vector<SentTake> checked_;  // Their servers have passed the check of the release.
   std::optional<BootTime> outage_since_;
   CentralTakes::Counts counts_before_outage_;
   bool expects_service_;

@@ -36,9 +36,6 @@ struct PoolListing {
   std::map<std::string, core::LimitSpec> pools{};
   // No other central pool begins with one of these, unless its name is that of a pool on demand.
   std::vector<std::string> complete_prefixes{};
-  // The pools whose names are those of pools on demand, if the service is below feature level 6. It
-  // then applies their own limits instead of overrides (R11). The names are sorted.
-  std::vector<std::string> ignoring_overrides{};
 };
 
 class PoolDirectory {

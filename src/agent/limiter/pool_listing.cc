@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/library/wire.h"
 #include "client/library/wire_inspection.h"
 #include "common/base/errors.h"
 #include "holdfast/v1/central_quota.pb.h"
@@ -18,10 +17,6 @@ namespace {
 
 // This page token sorts after the names of all pools on demand, and before any later name.
 constexpr const char* kAfterPoolsOnDemand = "auto/~";
-
-bool IsFinalRefusal(const Error& error) {
-  return error.code == ErrorCode::kUnsupported || error.code == ErrorCode::kPermissionDenied;
-}
 
 class PoolLister : public std::enable_shared_from_this<PoolLister> {
  public:
@@ -38,7 +33,6 @@ class PoolLister : public std::enable_shared_from_this<PoolLister> {
   void OnIdentity(const Result<std::string>& body);
   void RequestPage(const std::string& token);
   void OnPage(const Result<std::string>& body);
-  void Finish();
 
   const ServiceCaller call_;
   const std::string name_space_;
@@ -52,8 +46,9 @@ class PoolLister : public std::enable_shared_from_this<PoolLister> {
 void PoolLister::OnIdentity(const Result<std::string>& body) {
   const auto identity = body.ok() ? client::DecodeCaller(*body) : body.error();
   if (!identity.ok()) {
-    return done_(IsFinalRefusal(identity.error()) ? Result<PoolListing>(PoolListing{})
-                                                  : identity.error());
+    return done_(identity.error().code == ErrorCode::kPermissionDenied
+                     ? Result<PoolListing>(PoolListing{})
+                     : identity.error());
   }
   if (identity->role != "reader") {
     for (const auto& right : identity->allow) {
@@ -71,7 +66,7 @@ void PoolLister::OnIdentity(const Result<std::string>& body) {
 void PoolLister::RequestPage(const std::string& token) {
   if (prefixes_.empty() || listing_.pools.size() >= kListedPoolsMax ||
       ++calls_ > kListingCallsMax) {
-    return Finish();
+    return done_(std::move(listing_));
   }
   v1::ListCentralPoolsRequest request;
   request.set_namespace_(name_space_);
@@ -84,7 +79,7 @@ void PoolLister::RequestPage(const std::string& token) {
 }
 
 void PoolLister::OnPage(const Result<std::string>& body) {
-  if (!body.ok() && !IsFinalRefusal(body.error())) {
+  if (!body.ok() && body.error().code != ErrorCode::kPermissionDenied) {
     return done_(body.error());
   }
   v1::ListCentralPoolsResponse page;
@@ -107,29 +102,6 @@ void PoolLister::OnPage(const Result<std::string>& body) {
   }
   prefixes_.pop_back();
   RequestPage({});
-}
-
-void PoolLister::Finish() {
-  std::vector<std::string> defined;
-  for (const auto& [name, spec] : listing_.pools) {
-    if (name.starts_with(core::kOnDemandPrefix)) {
-      defined.push_back(name);
-    }
-  }
-  if (defined.empty()) {
-    return done_(std::move(listing_));
-  }
-  call_(client::EncodeGetStatus(), client::Repeat::kRead,
-        [self = shared_from_this(), defined](const Result<std::string>& body) {
-          const auto status = body.ok() ? client::DecodeStatus(*body) : body.error();
-          if (!status.ok() && !IsFinalRefusal(status.error())) {
-            return self->done_(status.error());
-          }
-          if (!status.ok() || status->feature_level < core::kPlansLevel) {
-            self->listing_.ignoring_overrides = defined;
-          }
-          self->done_(std::move(self->listing_));
-        });
 }
 
 }  // namespace

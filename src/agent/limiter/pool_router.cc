@@ -233,12 +233,6 @@ void PoolRouter::OnLookup(const std::string& name, const PoolLookup& lookup, Boo
 void PoolRouter::OnListing(const PoolListing& listing) {
   const std::lock_guard lock(mutex_);
   NotifyIf(directory_.Update(listing));
-  ignoring_overrides_ = listing.ignoring_overrides;
-}
-
-bool PoolRouter::IgnoresOverrides(const std::string& name) const {
-  const std::lock_guard lock(mutex_);
-  return std::binary_search(ignoring_overrides_.begin(), ignoring_overrides_.end(), name);
 }
 
 void PoolRouter::OnLeasedPoolCreated(const std::string& name, BootTime now) {

@@ -45,8 +45,6 @@ class PoolRouter {
   std::vector<std::string> SaveShadowFlags(BootTime now);
 
   std::vector<KnownPool> KnownPools() const;
-  // See PoolListing::ignoring_overrides.
-  bool IgnoresOverrides(const std::string& name) const;
 
  private:
   std::shared_ptr<client::LeasedPool> RouteName(const std::string& name, bool has_looked_up,
@@ -65,7 +63,6 @@ class PoolRouter {
   // It is never held during a call to `leases_`.
   mutable std::mutex mutex_;
   PoolDirectory directory_;
-  std::vector<std::string> ignoring_overrides_;  // It is sorted.
 };
 
 }  // namespace holdfast::agent

@@ -1,16 +1,11 @@
 // Converts takes to and from protobuf, and carries out the exchanges that need several calls.
 #include "agent/limiter/service_calls.h"
 
-#include <algorithm>
 #include <memory>
 #include <optional>
-#include <set>
-
-#include <fmt/format.h>
 
 #include "client/library/wire.h"
 #include "common/base/errors.h"
-#include "common/base/log.h"
 #include "holdfast/v1/central_quota.pb.h"
 #include "service/api/central_quota.h"
 #include "service/api/fields.h"
@@ -19,7 +14,7 @@ namespace holdfast::agent {
 namespace {
 
 Result<PoolLookup> LookupFromError(Error error) {
-  if (error.code == ErrorCode::kUnsupported || error.code == ErrorCode::kPermissionDenied) {
+  if (error.code == ErrorCode::kPermissionDenied) {
     return PoolLookup{};
   }
   return error;
@@ -76,43 +71,6 @@ class LookupJoin {
   std::optional<Result<PoolLookup>> first_;
 };
 
-Error LevelTooLowError(std::uint32_t level, const std::string& why) {
-  return {ErrorCode::kUnsupported,
-          fmt::format("the service is below feature level {0}, and {1}; when all nodes run this "
-                      "release, run `holdfast feature-level {0}`",
-                      level, why),
-          "level", fmt::format("{} or higher", level)};
-}
-
-Status ReadRaisedLevel(const Result<std::string>& body, std::uint32_t level) {
-  const auto raised = body.ok() ? client::DecodeFeatureLevel(*body) : body.error();
-  if (raised.ok() && raised->level >= level) {
-    log::Info("raised the feature level of the service level={}", raised->level);
-    return {};
-  }
-  if (!raised.ok() && (raised.error().code == ErrorCode::kUnavailable ||
-                       raised.error().code == ErrorCode::kUnknownOutcome)) {
-    return UnavailableError(raised.error().message);
-  }
-  return LevelTooLowError(level, raised.ok()
-                                     ? "it has refused to raise the level"
-                                     : "the agent cannot raise it: " + raised.error().message);
-}
-
-// Returns the pools whose definition in the response is that of one of their lines.
-std::set<std::string_view> FindPoolsOnDemand(
-    const std::vector<core::TakeLine>& lines,
-    const std::map<std::string, core::LimitSpec>& definitions) {
-  std::set<std::string_view> pools;
-  for (const core::TakeLine& line : lines) {
-    const auto used = line.definition.has_value() ? definitions.find(line.pool) : definitions.end();
-    if (used != definitions.end() && used->second == *line.definition) {
-      pools.insert(line.pool);
-    }
-  }
-  return pools;
-}
-
 }  // namespace
 
 client::RawRequest EncodeTakeCommand(const std::string& name_space,
@@ -160,7 +118,6 @@ Result<TakeResponse> DecodeTakeResponse(std::string_view body,
     }
     response.definitions.emplace(pool, *spec);
   }
-  const std::set<std::string_view> on_demand = FindPoolsOnDemand(lines, response.definitions);
   response.results.reserve(lines.size());
   for (std::size_t i = 0; i < lines.size(); ++i) {
     const v1::TakeResult& wire = message.results(static_cast<int>(i));
@@ -169,33 +126,15 @@ Result<TakeResponse> DecodeTakeResponse(std::string_view body,
     if (definition == response.definitions.end()) {
       continue;
     }
-    if (wire.has_limit()) {
-      // For older agents, the definition of a pool with a limit of 0 has one token. Without keys
+    if (!wire.has_limit()) {
+      result.spec = definition->second;
+    } else if (result.spec.IsZero() && !result.spec.per_key) {
+      // Release 0.4.0 reports one token in the definition of a pool with a limit of 0. Without keys
       // there are no plans, so the limit must be the pool's own.
-      if (result.spec.IsZero() && !result.spec.per_key) {
-        definition->second = result.spec;
-      }
-      continue;
+      definition->second = result.spec;
     }
-    // Release 0.2.0 reports one definition for a pool on demand, but applies that of each group.
-    const bool has_own = lines[i].definition.has_value() && on_demand.contains(lines[i].pool);
-    result.spec = has_own ? *lines[i].definition : definition->second;
   }
   return response;
-}
-
-client::RawRequest EncodeReleaseCheck(const std::string& name_space, const std::string& pool) {
-  v1::ListKeyUsageRequest request;
-  request.set_namespace_(name_space);
-  request.set_pool(pool);
-  request.set_page_size(1);
-  request.set_only_plans(true);
-  return {"/holdfast.v1.CentralQuota/ListKeyUsage", request.SerializeAsString()};
-}
-
-Error OlderServerError() {
-  return LevelTooLowError(core::kPlansLevel,
-                          "its release has neither wait nor refunds for a window");
 }
 
 void LookUpPool(const ServiceCaller& call_for_leased, const ServiceCaller& call,
@@ -210,28 +149,6 @@ void LookUpPool(const ServiceCaller& call_for_leased, const ServiceCaller& call,
   call({"/holdfast.v1.CentralQuota/DescribeCentralPool", request.SerializeAsString()},
        client::Repeat::kRead,
        [join](const Result<std::string>& body) { join->Add(ReadCentralLookup(body)); });
-}
-
-void EnsureFeatureLevel(const ServiceCaller& call, std::uint32_t level,
-                        std::function<void(Status)> done) {
-  const auto on_status = [call, level, done = std::move(done)](const Result<std::string>& body) {
-    const auto status = body.ok() ? client::DecodeStatus(*body) : body.error();
-    if (!status.ok()) {
-      return done(status.error().code == ErrorCode::kPermissionDenied
-                      ? LevelTooLowError(level, "the agent may not read its status")
-                      : status.error());
-    }
-    if (status->feature_level >= level) {
-      return done({});
-    }
-    if (status->node.has_value() && !status->node->nodes.empty()) {
-      return done(LevelTooLowError(level, "an agent does not raise the level of a cluster"));
-    }
-    call(
-        client::EncodeSetFeatureLevel(level), client::Repeat::kIdempotent,
-        [level, done](const Result<std::string>& raised) { done(ReadRaisedLevel(raised, level)); });
-  };
-  call(client::EncodeGetStatus(), client::Repeat::kRead, on_status);
 }
 
 }  // namespace holdfast::agent

@@ -1,7 +1,6 @@
 // The requests that an agent sends to the service, apart from the renewals of its leases.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
@@ -32,22 +31,10 @@ struct TakeResponse {
 Result<TakeResponse> DecodeTakeResponse(std::string_view body,
                                         const std::vector<core::TakeLine>& lines);
 
-// Returns a read that only the servers with feature level 6 know. Older ones fail it with
-// kUnsupported and without a field, and OlderServerError() explains that to a caller.
-client::RawRequest EncodeReleaseCheck(const std::string& name_space, const std::string& pool);
-Error OlderServerError();
-
 // Asks for a leased and for a central pool of this name, both at once. A pool that the agent may
-// not see, or of a kind that the service does not support, is missing. The error is kUnavailable
-// if the service has not responded.
+// not see is missing. The error is kUnavailable if the service has not responded.
 void LookUpPool(const ServiceCaller& call_for_leased, const ServiceCaller& call,
                 const std::string& name_space, const std::string& pool,
                 std::function<void(const Result<PoolLookup>&)> done);
-
-// Makes sure that the service has at least this feature level. It raises the level only if the
-// service is a single server, because the other nodes of a cluster may be older. A refusal is
-// kUnsupported and names the command for an administrator.
-void EnsureFeatureLevel(const ServiceCaller& call, std::uint32_t level,
-                        std::function<void(Status)> done);
 
 }  // namespace holdfast::agent

@@ -1,11 +1,10 @@
-// Tests lookups and the raising of the feature level against scripted responses.
+// Tests lookups, listings and takes against scripted responses.
 #include "agent/limiter/service_calls.h"
 
 #include <gtest/gtest.h>
 
 #include "agent/limiter/pool_listing.h"
 #include "common/base/errors.h"
-#include "holdfast/v1/admin.pb.h"
 #include "holdfast/v1/central_quota.pb.h"
 #include "holdfast/v1/inspection.pb.h"
 #include "holdfast/v1/quota.pb.h"
@@ -23,13 +22,6 @@ class ServiceCallsTest : public testing::Test {
                [&](const Result<PoolLookup>& one) { results.push_back(one); });
     EXPECT_EQ(results.size(), 1U);
     return results.at(0);
-  }
-  Status Ensure(std::vector<Result<std::string>> script) {
-    responses = std::move(script);
-    Status status = InternalError("not called");
-    EnsureFeatureLevel(call, 5, [&](Status result) { status = std::move(result); });
-    EXPECT_TRUE(responses.empty());
-    return status;
   }
 
   std::vector<Result<std::string>> responses;
@@ -51,7 +43,7 @@ TEST_F(ServiceCallsTest, ANameIsMissingOnlyIfBothResponsesSaySo) {
   leased.mutable_spec()->set_shadow(true);
   const Error away = UnavailableError("away");
   EXPECT_TRUE(LookUp(leased.SerializeAsString(), away)->spec.shadow);
-  EXPECT_EQ(LookUp(deleted, UnsupportedError("old"))->kind, PoolLookup::Kind::kMissing);
+  EXPECT_EQ(LookUp(deleted, std::string())->kind, PoolLookup::Kind::kMissing);
   EXPECT_EQ(LookUp(PermissionDeniedError("no"), std::string())->kind, PoolLookup::Kind::kMissing);
   EXPECT_FALSE(LookUp(away, std::string()).ok());
   EXPECT_FALSE(LookUp(std::string(), away).ok());
@@ -61,23 +53,6 @@ TEST_F(ServiceCallsTest, ANameIsMissingOnlyIfBothResponsesSaySo) {
   central.mutable_spec()->set_tokens(7000);
   central.mutable_spec()->set_window(v1::LimitSpec::CALENDAR_MONTH);
   EXPECT_EQ(LookUp(away, central.SerializeAsString())->spec.tokens, 7000U);
-}
-
-TEST_F(ServiceCallsTest, RaisesTheLevelOnlyOfASingleServer) {
-  v1::GetStatusResponse status;
-  status.set_feature_level(5);
-  EXPECT_TRUE(Ensure({status.SerializeAsString()}).ok());
-
-  status.set_feature_level(1);
-  v1::SetFeatureLevelResponse raised;
-  raised.set_level(5);
-  EXPECT_TRUE(Ensure({status.SerializeAsString(), raised.SerializeAsString()}).ok());
-  const Status denied = Ensure({status.SerializeAsString(), PermissionDeniedError("no")});
-  status.mutable_node()->add_nodes();
-  for (const Status& refused : {denied, Ensure({status.SerializeAsString()})}) {
-    EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-    EXPECT_NE(refused.error().message.find("`holdfast feature-level 5`"), std::string::npos);
-  }
 }
 
 TEST_F(ServiceCallsTest, AListingCoversThePrefixesOfTheIdentityAndSkipsPoolsOnDemand) {
@@ -126,16 +101,13 @@ TEST(TakeResponse, EachResultHasTheLimitThatWasApplied) {
   core::LimitSpec other = pool;
   other.tokens = 9000;
   v1::TakeResponse response;
-  for (const char* name : {"plans", "auto/a", "auto/defined"}) {
+  for (const char* name : {"plans", "auto/defined"}) {
     api::WriteLimitSpec(pool, (*response.mutable_pools())[name]);
   }
   api::WriteLimitSpec(other, *response.add_results()->mutable_limit());
-  const std::vector<core::TakeLine> lines{{"plans"},
-                                          {"plans"},
-                                          {.pool = "auto/a", .definition = pool},
-                                          {.pool = "auto/a", .definition = other},
-                                          {.pool = "auto/defined", .definition = other}};
-  while (response.results_size() < 5) {
+  const std::vector<core::TakeLine> lines{
+      {"plans"}, {"plans"}, {.pool = "auto/defined", .definition = other}};
+  while (response.results_size() < 3) {
     response.add_results();
   }
   const Result<TakeResponse> decoded = DecodeTakeResponse(response.SerializeAsString(), lines);
@@ -143,7 +115,7 @@ TEST(TakeResponse, EachResultHasTheLimitThatWasApplied) {
   for (const core::TakeResult& result : decoded->results) {
     limits.push_back(result.spec.tokens);
   }
-  EXPECT_EQ(limits, (std::vector<MilliTokens>{9000, 5000, 5000, 9000, 5000}));
+  EXPECT_EQ(limits, (std::vector<MilliTokens>{9000, 5000, 5000}));
   EXPECT_EQ(decoded->definitions.at("plans"), pool);
 }
 

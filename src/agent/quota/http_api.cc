@@ -28,8 +28,7 @@ void DecideLimit(const HttpApi& api, const http::HttpRequest& request, http::Res
         "region", "--region", "this agent does not serve quota: restart it with --region")));
   }
   auto& limit = std::get<http::LimitRequest>(parsed);
-  // Agents of 0.1.0 ignore the namespace in the query of a proxy, so only a body is checked.
-  if (!limit.from_proxy && !limit.name_space.empty() && limit.name_space != api.name_space) {
+  if (!limit.name_space.empty() && limit.name_space != api.name_space) {
     return respond(http::ProblemResponse(
         InvalidArgument("namespace", api.name_space,
                         "an agent serves quota only in the namespace that it was started with")));

@@ -43,18 +43,19 @@ TEST_F(HttpApiTest, RespondsWhenTheLimiterHasDecided) {
   EXPECT_EQ(response.status, 200);
 }
 
-TEST_F(HttpApiTest, ABodyMayNameOnlyTheAgentsOwnNamespace) {
+TEST_F(HttpApiTest, ARequestMayNameOnlyTheAgentsOwnNamespace) {
   api.name_space = "shop";
   EXPECT_EQ(Send("POST", "/v1/allow", R"({"pool":"api","namespace":"default"})"), 400);
   EXPECT_TRUE(limiter.requests().empty());
   EXPECT_EQ(Send("POST", "/v1/allow", R"({"pool":"api","namespace":"shop"})"), 0);
   EXPECT_EQ(Send("POST", "/v1/allow", R"({"pool":"api"})"), 0);
-  EXPECT_EQ(Send("GET", "/v1/check?pool=api&namespace=other"), 0);
+  EXPECT_EQ(Send("GET", "/v1/check?pool=api&namespace=other"), 400);
+  EXPECT_EQ(Send("GET", "/v1/check?pool=api&namespace=shop"), 0);
   EXPECT_EQ(limiter.requests().size(), 3U);
 }
 
 TEST_F(HttpApiTest, AnErrorOfTheLimiterIsARefusalForAProxy) {
-  limiter.RespondWith(MakeError(ErrorCode::kUnsupported, "the feature level is too low"));
+  limiter.RespondWith(MakeError(ErrorCode::kUnsupported, "the service refuses the request"));
   EXPECT_EQ(Send("POST", "/v1/allow", R"({"pool":"api"})"), 409);
   EXPECT_EQ(Send("GET", "/v1/check?pool=api"), 429);
 }

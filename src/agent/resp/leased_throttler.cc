@@ -97,9 +97,7 @@ void LeasedThrottler::Send(const ThrottlePools::Call& call) {
       }
     };
   };
-  if (call.raise_level) {
-    admin_->RaiseFeatureLevel(deliver_to(&ThrottlePools::OnLevelRaised));
-  } else if (call.set.has_value()) {
+  if (call.set.has_value()) {
     admin_->SetPool(call.pool, *call.set, deliver_to(&ThrottlePools::OnSet));
   } else {
     admin_->DescribePool(call.pool, deliver_to(&ThrottlePools::OnDescribed));

@@ -29,8 +29,6 @@ class PoolAdmin {
   virtual void DescribePool(const std::string& pool, Callback<client::Pool> done) = 0;
   virtual void SetPool(const std::string& pool, const client::PoolSpec& spec,
                        Callback<client::SetPoolResult> done) = 0;
-  // Raises a single server to the feature level of leased pools.
-  virtual void RaiseFeatureLevel(std::function<void(Status)> done) = 0;
   // Tells the limiter that a pool exists, even if it was missing a moment ago.
   virtual void OnPoolFound(const std::string& pool) = 0;
 };

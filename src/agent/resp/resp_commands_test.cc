@@ -69,9 +69,6 @@ class ScriptedAdmin final : public PoolAdmin {
     Queue("set ",
           [done] { done(client::SetPoolResult{.accepted = true, .limit = {}, .in_force = {}}); });
   }
-  void RaiseFeatureLevel(std::function<void(Status)> done) override {
-    Queue("raise ", [this, done] { done(service_.failure = {}); });
-  }
   void OnPoolFound(const std::string& /*pool*/) override { service_.calls += "found "; }
 
  private:
@@ -229,13 +226,6 @@ TEST_F(QuotaCommandsTest, ANewKeyWaitsForItsPool) {
   EXPECT_EQ(limiter.prices.at(1).cost, 2000U);
   EXPECT_EQ(Send(kThrottle), kAdmitted);
   EXPECT_EQ(service.Respond(), "");
-}
-
-TEST_F(QuotaCommandsTest, ANewServerGetsItsFeatureLevel) {
-  service.failure = Error{ErrorCode::kUnsupported, "", "level", ""};
-  Send(kThrottle);
-  EXPECT_EQ(service.Respond(), "describe raise describe set found ");
-  EXPECT_EQ(LateReplies(), kAdmitted);
 }
 
 TEST_F(QuotaCommandsTest, WithoutTheServiceOnlyTheFirstCommandsWait) {

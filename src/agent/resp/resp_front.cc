@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "client/library/wire.h"
-#include "service/core/quota/messages.h"
 
 namespace holdfast::agent {
 namespace {
@@ -23,9 +22,6 @@ class AgentPoolAdmin final : public PoolAdmin {
   void SetPool(const std::string& pool, const client::PoolSpec& spec,
                Callback<client::SetPoolResult> done) override {
     Call(client::EncodeSetPool(name_space_, pool, spec), client::DecodeSetPool, std::move(done));
-  }
-  void RaiseFeatureLevel(std::function<void(Status)> done) override {
-    agent_.RaiseFeatureLevel(core::QuotaMessages::kFirstLevel, std::move(done));
   }
   void OnPoolFound(const std::string& pool) override { agent_.OnLeasedPoolCreated(pool); }
 

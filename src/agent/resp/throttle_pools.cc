@@ -87,7 +87,6 @@ void ThrottlePools::OnLeaseMissing(const std::string& pool, BootTime now) {
 
 void ThrottlePools::StartDescribe(const std::string& pool, Entry& entry) {
   entry.call_pending = true;
-  entry.has_raised_level = false;
   entry.error.reset();
   calls_.push_back({pool, std::nullopt});
 }
@@ -100,13 +99,13 @@ void ThrottlePools::OnDescribed(const std::string& pool, const Result<client::Po
   }
   Entry& entry = found->second;
   if (!response.ok()) {
-    return OnCallFailed(pool, entry, response.error(), now);
+    return OnCallFailed(entry, response.error(), now);
   }
   // A deleted pool remains, with a rate of 0, until its last lease has ended.
   const bool exists = response->exists && response->spec.limit.rate > 0;
   if (!exists && options_.regions.empty()) {
     entry.exists = false;
-    return OnCallFailed(pool, entry, MissingPoolError(pool, entry.wanted), now);
+    return OnCallFailed(entry, MissingPoolError(pool, entry.wanted), now);
   }
   // Keep whatever else an administrator has configured.
   client::PoolSpec spec = exists ? response->spec : client::PoolSpec{};
@@ -139,23 +138,15 @@ void ThrottlePools::OnSet(const std::string& pool, const Result<client::SetPoolR
     return;
   }
   if (!response.ok()) {
-    return OnCallFailed(pool, found->second, response.error(), now);
+    return OnCallFailed(found->second, response.error(), now);
   }
   if (!response->accepted) {
-    return OnCallFailed(pool, found->second,
+    return OnCallFailed(found->second,
                         {ErrorCode::kOverloaded, "the service has reached its limit of pools",
                          "pool", response->limit},
                         now);
   }
   OnPoolFound(found->second, found->second.setting, now);
-}
-
-void ThrottlePools::OnLevelRaised(const std::string& pool, const Status& status, BootTime now) {
-  if (status.ok()) {
-    calls_.push_back({pool});
-  } else if (const auto found = entries_.find(pool); found != entries_.end()) {
-    OnCallFailed(pool, found->second, status.error(), now);
-  }
 }
 
 void ThrottlePools::OnPoolFound(Entry& entry, const QuotaSize& limit, BootTime now) {
@@ -168,13 +159,7 @@ void ThrottlePools::OnPoolFound(Entry& entry, const QuotaSize& limit, BootTime n
 }
 
 // A pool that existed is assumed to exist still, since its leases work without the service.
-void ThrottlePools::OnCallFailed(const std::string& pool, Entry& entry, const Error& error,
-                                 BootTime now) {
-  if (error.code == ErrorCode::kUnsupported && error.field == "level" &&
-      !options_.regions.empty() && !std::exchange(entry.has_raised_level, true)) {
-    calls_.push_back({.pool = pool, .raise_level = true});
-    return;
-  }
+void ThrottlePools::OnCallFailed(Entry& entry, const Error& error, BootTime now) {
   entry.call_pending = false;
   entry.next_call_at = now + (entry.exists ? kResizeAfter : kRetryDelay);
   entry.was_unreachable = IsUnreachable(error);

@@ -58,12 +58,10 @@ class ThrottlePools {
     std::string pool;
     // The configuration to set. Without one, describe the pool.
     std::optional<client::PoolSpec> set{};
-    bool raise_level = false;  // Raise the feature level instead.
   };
   std::vector<Call> TakeCalls() { return std::exchange(calls_, {}); }
   void OnDescribed(const std::string& pool, const Result<client::Pool>& response, BootTime now);
   void OnSet(const std::string& pool, const Result<client::SetPoolResult>& response, BootTime now);
-  void OnLevelRaised(const std::string& pool, const Status& status, BootTime now);
 
  private:
   struct Entry {
@@ -74,15 +72,14 @@ class ThrottlePools {
     bool exists = false;
     bool call_pending = false;  // A call is pending.
     BootTime next_call_at{};
-    bool was_unreachable = false;   // The service did not respond to the last call.
-    bool has_raised_level = false;  // The pending calls have already raised the feature level.
+    bool was_unreachable = false;  // The service did not respond to the last call.
     BootTime used_at{};
     std::optional<Error> error;
   };
 
   static Result<PoolState> StateOf(const Entry& entry);
   void StartDescribe(const std::string& pool, Entry& entry);
-  void OnCallFailed(const std::string& pool, Entry& entry, const Error& error, BootTime now);
+  static void OnCallFailed(Entry& entry, const Error& error, BootTime now);
   static void OnPoolFound(Entry& entry, const QuotaSize& limit, BootTime now);
   // Adds this agent's configured regions to `spec`, and returns whether any were missing. Regions
   // that other agents have added stay.

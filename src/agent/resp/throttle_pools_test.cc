@@ -29,11 +29,6 @@ class ThrottlePoolsTest : public testing::Test {
     for (auto calls = pools.TakeCalls(); !calls.empty(); calls = pools.TakeCalls()) {
       for (const ThrottlePools::Call& call : calls) {
         EXPECT_EQ(call.pool, "throttle/k");
-        if (call.raise_level) {
-          pools.OnLevelRaised(call.pool, PermissionDeniedError("run `holdfast feature-level 2`"),
-                              now);
-          continue;
-        }
         if (!call.set.has_value()) {
           ++described;
           pools.OnDescribed(call.pool, failure.ok() ? Result<client::Pool>(pool) : failure.error(),
@@ -138,12 +133,6 @@ TEST_F(ThrottlePoolsTest, ARefusalIsShownAndTriedAgain) {
   now += Seconds(1);
   EXPECT_TRUE(EnsurePool(kSmall).ok());
   EXPECT_TRUE(EnsurePool(kSmall)->exists);
-}
-
-TEST_F(ThrottlePoolsTest, SaysHowToRaiseTheFeatureLevel) {
-  failure = Error{ErrorCode::kUnsupported, "set_pool needs feature level 2", "level", {}};
-  Command(kSmall);
-  EXPECT_EQ(EnsurePool(kSmall).error().message, "run `holdfast feature-level 2`");
 }
 
 TEST_F(ThrottlePoolsTest, LimitsTheNumberOfKeys) {

@@ -175,7 +175,7 @@ void AcquireHandler::OnNotGranted(Hold& hold, const core::Refused* refused) {
   }
   const core::RefusalCode code = refused != nullptr ? refused->code : hold.refusal;
   const core::Cause cause = refused != nullptr ? refused->cause : core::Cause::kNone;
-  // Below feature level 6, the service gives no cause when a waiter returns that it has dropped.
+  // A server of release 0.4.0 may give no cause when a waiter returns that it has dropped.
   holds_.Finish(hold, cause != core::Cause::kNone             ? cause
                       : code == core::RefusalCode::kCancelled ? core::Cause::kDetachedTooLong
                                                               : core::Cause::kCancelled);

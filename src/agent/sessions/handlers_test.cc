@@ -50,10 +50,11 @@ TEST_F(AcquireHandlerTest, AProcessThatReturnsTooLateLearnsThatItOnlyLostItsPlac
   EXPECT_EQ(LastResponse<core::Refused>()->cause, core::Cause::kDetachedTooLong);
 }
 
-// The node of the fixture states no feature level, like a released one.
-class SharedRequestAtReleasedNode : public AcquireHandlerTest {
+// The shared request stands for any that is newer than the release of the node.
+class RequestAtOlderNode : public AcquireHandlerTest {
  protected:
-  SharedRequestAtReleasedNode() {
+  RequestAtOlderNode() {
+    identity_.node_level = 0;
     core::Acquire shared = acquire_;
     shared.share = core::Share{};
     SubmitTo(handler_, shared);
@@ -63,7 +64,7 @@ class SharedRequestAtReleasedNode : public AcquireHandlerTest {
   }
 };
 
-TEST_F(SharedRequestAtReleasedNode, FailsWithTheReasonAndLeavesNothingBehind) {
+TEST_F(RequestAtOlderNode, FailsWithTheReasonAndLeavesNothingBehind) {
   FailAcquire(ErrorCode::kUnsupported);
   const Error& error = std::get<Error>(out_.responses.replies.back().second.answer);
   EXPECT_EQ(error.field, "level");
@@ -73,7 +74,7 @@ TEST_F(SharedRequestAtReleasedNode, FailsWithTheReasonAndLeavesNothingBehind) {
   EXPECT_TRUE(TakeSent().empty());
 }
 
-TEST_F(SharedRequestAtReleasedNode, AGrantThatCannotBeReleasedThereEndsWithTheSession) {
+TEST_F(RequestAtOlderNode, AGrantThatCannotBeReleasedThereEndsWithTheSession) {
   FailAcquire(ErrorCode::kUnknownOutcome);
   Pass(shared_->policy().detach_grace);
   reconciler_.Reconcile(holds_.Get(*shared_->holds.begin()));

@@ -28,8 +28,8 @@ BootTime NextRenewalOf(const Hold& hold) {
              : kNever;
 }
 
-// Returns the query that finds a granted hold at the service. Earlier releases know only Describe,
-// which does not list every holder of a shared lock.
+// Returns the query that finds a granted hold at the service. Describe does not list every holder
+// of a shared lock.
 core::Query QueryFor(const Hold& hold) {
   const std::string& name_space = hold.shared->name_space;
   if (hold.granted_share.has_value()) {
@@ -183,7 +183,7 @@ void HoldReconciler::OnReleaseResponse(Hold& hold, Response& response) {
     requests_.Respond(waiting, std::move(response.reply));
     return holds_.Finish(hold, hold.end_cause);
   }
-  // A service whose feature level is too low for the lock's name cannot have granted it.
+  // A service that does not support the request cannot have granted it.
   if (lacks_level && !hold.IsGranted()) {
     requests_.Respond(waiting, std::move(response.reply));
     return holds_.Finish(hold, hold.end_cause);

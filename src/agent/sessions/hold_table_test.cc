@@ -107,8 +107,8 @@ TEST_F(HoldTableTest, SavedRecordsDecodeOnlyIfTheyAreComplete) {
   }
 }
 
-// Released agents accept only the kinds 1 to 4, which are the first byte of a record.
-TEST_F(HoldTableTest, OnlyASharedHoldIsSavedAsAKindThatReleasedAgentsReject) {
+// The kind is the first byte of a record.
+TEST_F(HoldTableTest, ASharedHoldIsSavedAsAKindOfItsOwn) {
   const core::Share share{.limit = 4};
   const Hold& hold = Grant("1", {}, share);
   EXPECT_EQ(EncodeRecord(hold).front(), 5);

@@ -9,6 +9,7 @@
 #include "common/base/check.h"
 #include "common/base/errors.h"
 #include "service/core/hash.h"
+#include "service/core/limits.h"
 
 namespace holdfast::sessions {
 namespace {
@@ -37,11 +38,11 @@ BootTime ProbeTimeOf(const Identity& identity) {
              : kNever;
 }
 
-Error OlderReleaseError(const std::string& address, std::uint32_t level) {
+Error OlderReleaseError(const std::string& address) {
   return {ErrorCode::kUnsupported,
-          fmt::format("this request needs feature level {}, which the release of the server at {} "
-                      "does not support: upgrade the server",
-                      level, address),
+          fmt::format("the release of the server at {} does not support this request: upgrade the "
+                      "server",
+                      address),
           "level",
           {}};
 }
@@ -121,7 +122,7 @@ MessageId Links::Send(Identity& identity, const engine::Request& request, Durati
       deadline,
       std::holds_alternative<core::Query>(request),
       is_waiter,
-      std::visit([](const auto& any) { return LevelToDecode(any); }, request)};
+      std::visit([](const auto& any) { return core::LevelOf(any); }, request)};
   return last_message_;
 }
 
@@ -182,13 +183,27 @@ void Links::OnWelcome(Identity& identity, const relay::Welcome& welcome, BootTim
   if (identity.address_is_from_gossip && (welcome.cluster != cluster_ || cluster_.empty())) {
     return Disconnect(identity, UnavailableError("the node belongs to another cluster"), now);
   }
+  if (welcome.level < core::kFeatureLevelMin || !welcome.rights.has_value()) {
+    return RefuseOldNode(identity, now);
+  }
+  too_old_.erase(identity.address);
   cluster_ = welcome.cluster;
   identity.principal = welcome.principal;
-  identity.rights = welcome.rights;
+  identity.rights = *welcome.rights;
   identity.node_level = welcome.level;
   identity.up = true;
   identity.error.reset();
   hooks_.on_change(identity);
+}
+
+// The error is kUnavailable, so that the agent tries the other nodes at once, and this one again
+// after its upgrade.
+void Links::RefuseOldNode(Identity& identity, BootTime now) {
+  if (too_old_.insert(identity.address).second) {
+    identity.error.reset();  // An earlier failure must not suppress the warning.
+  }
+  Disconnect(identity, UnavailableError("it runs a release older than 0.4.0: upgrade that node"),
+             now);
 }
 
 // Returns an error if the link should be dropped.
@@ -206,7 +221,7 @@ Status Links::OnResponse(Identity& identity, relay::ResponseMessage& message, Bo
   if (error != nullptr && error->code == ErrorCode::kUnsupported &&
       request.level > identity.node_level) {
     // The node could not decode the request, so its own error cannot say what is missing.
-    *error = OlderReleaseError(identity.address, request.level);
+    *error = OlderReleaseError(identity.address);
   }
   const bool failed = error != nullptr && (error->code == ErrorCode::kUnavailable ||
                                            error->code == ErrorCode::kUnknownOutcome);

@@ -45,9 +45,9 @@ struct Routes {
 struct Identity {
   std::string authorization;  // Empty for the agent's own credential.
   std::string principal;      // From the latest handshake. Empty until the first one succeeds.
-  // From the latest handshake; absent if the node is too old to send them. The agent never denies a
-  // request itself. It uses the rights to avoid answering one that the service would deny.
-  std::optional<auth::Caller> rights;
+  // From the latest handshake. The agent never denies a request itself. It uses the rights to avoid
+  // answering one that the service would deny.
+  auth::Caller rights;
   std::uint32_t node_level = 0;  // From the latest handshake, as in relay::Welcome.
   bool up = false;
   std::optional<Error> error;  // Why the link is not up.
@@ -156,6 +156,7 @@ class Links {
   void SendProbe(Identity& identity, BootTime now);
   void OnWelcome(Identity& identity, const relay::Welcome& welcome, BootTime now);
   Status OnResponse(Identity& identity, relay::ResponseMessage& message, BootTime now);
+  void RefuseOldNode(Identity& identity, BootTime now);
   void Disconnect(Identity& identity, Error why, BootTime now);
   void FailRequests(Identity& identity, BootTime now);
   void DialNext(Identity& identity, BootTime now);
@@ -168,6 +169,7 @@ class Links {
   Output& out_;
   Routes routes_;
   std::string cluster_;
+  std::set<std::string> too_old_;  // The addresses whose latest handshake was refused for its age.
   std::map<std::string, Identity> identities_;  // The key is the authorization.
   InFlightMap in_flight_;
   MessageId last_message_ = 0;

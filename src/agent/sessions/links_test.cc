@@ -70,7 +70,7 @@ TEST(Links, KeepsItsLinkThroughAFailoverButNotIfTheNodeKeepsFailing) {
   Identity& identity = *links.Use("", now);
   links.Advance(now);
   relay::NodeFrame welcome;
-  welcome.welcome = {"app", "cluster"};
+  welcome.welcome = WelcomeAtLevel(core::kFeatureLevelMax);
   links.OnFrame(identity.link, relay::Encode(welcome), now);
   for (int second = 0; second <= 6; ++second, now += Seconds(1)) {
     ASSERT_TRUE(identity.up) << second;
@@ -117,6 +117,29 @@ TEST_F(LinksTest, AFrameThatDoesNotDecodeOnlyDropsTheLink) {
   links_.OnFrame(identity_.link, "\xff\xff\xff", now());
   EXPECT_FALSE(identity_.up);
   EXPECT_FALSE(identity_.IsRejected());
+}
+
+TEST_F(LinksTest, RefusesANodeThatIsTooOldByNameAndUsesAnother) {
+  const auto handshake = [this](std::uint32_t level) {
+    Pass(Seconds(1));
+    links_.Advance(now());
+    relay::NodeFrame frame;
+    frame.welcome = WelcomeAtLevel(level);
+    links_.OnFrame(identity_.link, relay::Encode(frame), now());
+  };
+  Disconnect();
+  out_.warnings.clear();
+  for (int attempt = 0; attempt < 3; ++attempt) {
+    handshake(core::kFeatureLevelMin - 1);
+    EXPECT_FALSE(identity_.up);
+    EXPECT_FALSE(identity_.IsRejected());
+  }
+  EXPECT_THAT(out_.warnings,
+              ::testing::ElementsAre(
+                  "the service at b: it runs a release older than 0.4.0: upgrade that node",
+                  "the service at a: it runs a release older than 0.4.0: upgrade that node"));
+  handshake(core::kFeatureLevelMin);
+  EXPECT_TRUE(identity_.up);
 }
 
 class SubscriptionsTest : public LinkFixture {

@@ -19,7 +19,7 @@ void MarkOwnKeys(engine::Reply& reply, const Identity& identity) {
         continue;
       }
       key.principal = auth::kBehindAgent;
-      if (identity.rights.has_value() && identity.rights->any_address) {
+      if (identity.rights.any_address) {
         key.owner.clear();
       }
     }

@@ -45,7 +45,7 @@ Disposition QueryHandler::Handle(const RequestContext& context, const core::Lead
 }
 
 Disposition QueryHandler::Handle(const RequestContext& context, const core::FindScript& query) {
-  return query.sha1.empty() && context.identity.rights.has_value()
+  return query.sha1.empty()
              ? requests_.Respond(context.pending.id, {.answer = core::View(core::ScriptView{})})
              : pass_through_.Forward(context);
 }

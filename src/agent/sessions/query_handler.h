@@ -30,8 +30,7 @@ class QueryHandler {
   // Answers from the cache if that is enabled, the link is up and the shared session is safe.
   Disposition Handle(const RequestContext& context, const core::Leader& query);
   // Before it runs a script, the RESP front sends this query without a digest, only to check the
-  // right to use scripts. If the agent knows the caller's rights, it must have checked them
-  // already.
+  // right to use scripts. The agent has already checked the caller's rights.
   Disposition Handle(const RequestContext& context, const core::FindScript& query);
 
   std::uint64_t cache_hits() const { return cache_hits_; }

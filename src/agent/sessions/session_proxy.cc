@@ -177,8 +177,7 @@ Disposition SessionProxy::Dispatch(const RequestContext& context) {
   const engine::Request& request = context.pending.request;
   // A request that the identity has no right to goes to the service unchanged, so that it is denied
   // and audited there like the request of any other client.
-  if (const std::optional<auth::Caller>& rights = context.identity.rights;
-      rights.has_value() && !auth::Authorize(*rights, auth::Access::kUser, request).ok()) {
+  if (!auth::Authorize(context.identity.rights, auth::Access::kUser, request).ok()) {
     return pass_through_.Forward(context);
   }
   const auto call_handler = [&](const auto& body) { return CallHandler(context, body); };

@@ -22,9 +22,6 @@ constexpr std::uint32_t kPassThroughRecord = 4;  // This kind has no key of a sh
 // more fields, they could take the hold for an exclusive one.
 constexpr std::uint32_t kSharedHoldRecord = 5;
 
-// A saved policy has the fields up to this feature level.
-constexpr std::uint32_t kSavedPolicyLevel = 4;
-
 template <typename A, typename T, typename Policy>
 void SharedSessionFields(A& a, T& x, Policy& policy) {
   a(x.principal, x.name_space, x.session_id, x.ttl, policy);
@@ -95,10 +92,10 @@ core::Cause Hold::WhyNotRenewed(BootTime now) const {
 }
 
 std::string EncodeRecord(const SharedSession& shared) {
-  // Only the service enforces the later fields, and an earlier release could not read them.
+  // Only the service enforces the later fields, so the record leaves them out.
   std::optional<core::Policy> policy = shared.policy_cache.policy();
   if (policy.has_value()) {
-    core::ResetFieldsAbove(kSavedPolicyLevel, *policy);
+    core::ResetAddedFields(*policy);
   }
   return WriteRecord(kSharedSessionRecord, shared,
                      [&](ArchiveWriter& writer) { SharedSessionFields(writer, shared, policy); });

@@ -14,8 +14,7 @@ void Subscriptions::SendIfNeeded(Identity& identity, const std::string& name_spa
   // Without the right to the namespace, the query that starts a watch has to reach the service, to
   // be denied and audited there. If the service had ended this subscription, the agent would refuse
   // later watches itself, before they send that query.
-  if (subscription.index == 0 && identity.rights.has_value() &&
-      !auth::MayUse(*identity.rights, name_space)) {
+  if (subscription.index == 0 && !auth::MayUse(identity.rights, name_space)) {
     return;
   }
   // A subscription that does not fit into this frame is sent with its next Subscribe.
@@ -41,8 +40,7 @@ void Subscriptions::OnLinkChange(Identity& identity) {
     // The service leaves out the events that the new rights do not cover. A watch would not notice
     // that, so it has to start again, and be checked again.
     if (std::optional<auth::Caller>& before = at->second.rights;
-        before.has_value() && identity.rights.has_value() &&
-        !before->IsEquivalentTo(*identity.rights)) {
+        before.has_value() && !before->IsEquivalentTo(identity.rights)) {
       before.reset();
       OnEvents(
           identity,

@@ -17,6 +17,7 @@
 #include "agent/sessions/pass_through.h"
 #include "agent/sessions/shared_sessions.h"
 #include "common/base/errors.h"
+#include "service/core/limits.h"
 
 namespace holdfast::sessions {
 
@@ -52,6 +53,10 @@ struct SentRequest {
   }
 };
 
+inline relay::Welcome WelcomeAtLevel(std::uint32_t level) {
+  return {.principal = "app", .cluster = "cluster", .rights = auth::Caller{}, .level = level};
+}
+
 // Provides the time, and links to the nodes "a" and "b". The agent's own link is up as "app".
 class LinkFixture : public ::testing::Test {
  protected:
@@ -66,7 +71,7 @@ class LinkFixture : public ::testing::Test {
     links_.Flush();
     out_.frames.clear();
     relay::NodeFrame frame;
-    frame.welcome = {"app", "cluster"};
+    frame.welcome = WelcomeAtLevel(core::kFeatureLevelMax);
     links_.OnFrame(identity_.link, relay::Encode(frame), now());
     timers_.OnLinkUp();
   }
