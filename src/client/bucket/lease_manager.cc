@@ -243,7 +243,7 @@ BootTime LeaseManager::SendEarlyAt() const {
   return std::min(at, urgent_at_);
 }
 
-// A bucket that is still filling is kept, since below feature level 5 the pot would not go on
+// A bucket that is still filling is kept, since at a server of 0.4.0 the pot may not go on
 // filling in its place.
 bool LeaseManager::IsIdle(const Lease& lease) const {
   return lease.abandoned || (!lease.pinned && lease.applied.reserve == 0 && !lease.refilling &&

@@ -1,45 +1,14 @@
 // The methods of Client that manage central pools and the plans of their keys.
 #include "holdfast/central_pools.h"
 
-#include <utility>
-
 #include "client/library/client_impl.h"
 #include "client/library/wire_central.h"
 
 namespace holdfast::client {
-namespace {
-
-// A server that has a method but refuses it names a field, such as the level.
-bool LacksMethod(const Error& error) {
-  return error.code == ErrorCode::kUnsupported && error.field.empty();
-}
-
-template <typename T>
-Result<T> ExplainMissingPlans(Result<T> result) {
-  if (result.ok() || !LacksMethod(result.error())) {
-    return result;
-  }
-  return result.error().WithContext("plans and usage need a server newer than 0.2.0");
-}
-
-}  // namespace
 
 Result<SetCentralPoolResult> Client::SetCentralPool(const std::string& pool, const LimitSpec& spec,
                                                     const std::string& namespace_name,
                                                     std::optional<bool> store_keys) {
-  // Release 0.2.0 would ignore the field. It also lacks this method, which came with it.
-  if (store_keys.value_or(false)) {
-    const auto probe = ListKeyUsage(
-        {.pool = pool, .only_plans = true, .page_size = 1, .namespace_name = namespace_name});
-    if (!probe.ok() && LacksMethod(probe.error())) {
-      return Error{ErrorCode::kUnsupported, "storing keys needs a server newer than 0.2.0",
-                   "store_keys", "absent, until you upgrade the server"};
-    }
-    if (!probe.ok() && (probe.error().code == ErrorCode::kUnavailable ||
-                        probe.error().code == ErrorCode::kOverloaded)) {
-      return probe.error();
-    }
-  }
   return impl_->Ask(
       Repeat::kIdempotent,
       EncodeSetCentralPool(impl_->NamespaceOr(namespace_name), pool, spec, store_keys),
@@ -70,16 +39,15 @@ Result<CentralPoolPage> Client::ListCentralPools(const std::string& prefix,
 Result<SetKeyPlansResult> Client::SetKeyPlans(const std::string& pool,
                                               const std::vector<KeyPlanChange>& changes,
                                               const std::string& namespace_name) {
-  return ExplainMissingPlans(impl_->Ask(
-      Repeat::kIdempotent, EncodeSetKeyPlans(impl_->NamespaceOr(namespace_name), pool, changes),
-      DecodeSetKeyPlans));
+  return impl_->Ask(Repeat::kIdempotent,
+                    EncodeSetKeyPlans(impl_->NamespaceOr(namespace_name), pool, changes),
+                    DecodeSetKeyPlans);
 }
 
 Result<KeyUsagePage> Client::ListKeyUsage(const ListKeyUsageRequest& request) {
   ListKeyUsageRequest copy = request;
   copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
-  return ExplainMissingPlans(
-      impl_->Ask(Repeat::kRead, EncodeListKeyUsage(copy), DecodeListKeyUsage));
+  return impl_->Ask(Repeat::kRead, EncodeListKeyUsage(copy), DecodeListKeyUsage);
 }
 
 }  // namespace holdfast::client

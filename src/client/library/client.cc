@@ -48,9 +48,7 @@ Result<AcquireResult> Client::Acquire(const AcquireRequest& request) {
     return valid.error();
   }
   AcquireRequest copy = request;
-  auto result = impl_->Acquire(copy, [&] { return Encode(copy); });
-  return result.ok() || !request.is_shared() ? std::move(result)
-                                             : ExplainMissingSharedLocks(result.error());
+  return impl_->Acquire(copy, [&] { return Encode(copy); });
 }
 
 Result<AcquireResult> Client::Campaign(const CampaignRequest& request) {
@@ -100,8 +98,7 @@ Result<ListResult> Client::List(const ListRequest& request) {
 Result<ListHoldersResult> Client::ListHolders(const ListHoldersRequest& request) {
   ListHoldersRequest copy = request;
   copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
-  auto result = impl_->Ask(Repeat::kRead, EncodeListHolders(copy), DecodeListHolders);
-  return result.ok() ? std::move(result) : ExplainMissingSharedLocks(result.error());
+  return impl_->Ask(Repeat::kRead, EncodeListHolders(copy), DecodeListHolders);
 }
 
 Result<CheckTokenResult> Client::CheckToken(const std::string& resource,
@@ -127,11 +124,8 @@ Result<BreakResult> Client::Break(const BreakRequest& request) {
   BreakRequest copy = request;
   copy.namespace_name = impl_->NamespaceOr(request.namespace_name);
   // Repeated blindly it could break the next holder.
-  auto result =
-      impl_->Ask(request.dry_run ? Repeat::kRead : Repeat::kOnce, EncodeBreak(copy), DecodeBreak);
-  return result.ok() || !request.fencing_token.has_value()
-             ? std::move(result)
-             : ExplainMissingSharedLocks(result.error());
+  return impl_->Ask(request.dry_run ? Repeat::kRead : Repeat::kOnce, EncodeBreak(copy),
+                    DecodeBreak);
 }
 
 Status Client::Watch(const WatchRequest& request,
@@ -288,14 +282,7 @@ Result<CallerInfo> Client::WhoAmI() {
 }
 
 Result<SearchPage<FoundLock>> Client::SearchLocks(const LockSearch& search) {
-  auto page = impl_->Ask(Repeat::kRead, EncodeSearchLocks(search), DecodeFoundLocks);
-  if (page.ok() && !search.contains.empty() && !page->rows.empty() && !page->rows[0].matched) {
-    return Error{ErrorCode::kUnsupported,
-                 "the node runs an older release, which cannot search for words",
-                 "contains",
-                 {}};
-  }
-  return page;
+  return impl_->Ask(Repeat::kRead, EncodeSearchLocks(search), DecodeFoundLocks);
 }
 
 Result<SearchPage<FoundWait>> Client::ListWaits(const Search& search) {

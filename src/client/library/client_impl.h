@@ -210,8 +210,6 @@ class Client::Impl {
   }
 
   const ClientOptions options;
-  // Whether an endpoint has shown that it is newer than release 0.2.0, and so knows turns.
-  std::atomic<bool> knows_turns{false};
   std::atomic<std::uint64_t> unchecked_requests{0};
   std::function<void(std::string_view)> on_warning = [](std::string_view line) {
     std::fputs(("holdfast: " + std::string(line) + "\n").c_str(), stderr);

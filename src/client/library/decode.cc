@@ -79,7 +79,7 @@ NamespaceResult From(const v1::NamespaceResponse& from) {
   result.outcome = EnumOrUnspecified(from.outcome(), NamespaceOutcome::kLimit);
   result.name = from.name();
   result.policy.protection = From(policy.protection());
-  // A server does not report the fields of feature levels that it does not know.
+  // A server may leave out a field that was added later, such as a share that is off.
 #define HOLDFAST_TIME(Type, name, default_value, low, high, level, help) \
   if ((level) == 0 || policy.has_##name()) {                             \
     result.policy.name = From(policy.name());                            \

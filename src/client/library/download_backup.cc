@@ -2,7 +2,6 @@
 #include "client/library/client_impl.h"
 #include "client/library/decode_parts.h"
 #include "client/library/follow_stream.h"
-#include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "holdfast/v1/admin.pb.h"
 
@@ -22,16 +21,8 @@ Status Client::DownloadBackup(
     HF_RETURN_IF_ERROR(write(chunk.offset(), chunk.data()));
     return chunk.offset() + chunk.data().size() < chunk.file_bytes();
   };
-  Status status = FollowStream(impl_->runner, make, on_message, impl_->options.timeout, {},
-                               StreamLimits{.restarts = 4, .silence = Seconds(30)});
-  // An agent's refusal names a field, and explains itself.
-  if (!status.ok() && status.error().code == ErrorCode::kUnsupported &&
-      status.error().field.empty()) {
-    return UnsupportedError(status.error().message +
-                            "; releases up to 0.3.0 cannot send a backup, so run `holdfast backup "
-                            "DIR FILE` on the server's machine");
-  }
-  return status;
+  return FollowStream(impl_->runner, make, on_message, impl_->options.timeout, {},
+                      StreamLimits{.restarts = 4, .silence = Seconds(30)});
 }
 
 }  // namespace holdfast::client

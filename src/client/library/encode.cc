@@ -157,7 +157,7 @@ struct Encoder {
       return AsAcquire(Raw("/holdfast.v1.Locks/Acquire", AcquireMessage<v1::AcquireRequest>(from)),
                        from);
     }
-    // An older server rejects this method, whereas it would ignore new fields of Acquire.
+    // A shared request has its own method, so that no server can grant it as an exclusive one.
     auto to = AcquireMessage<v1::AcquireSharedRequest>(from);
     if (from.limit.has_value()) {
       to.set_limit(*from.limit);

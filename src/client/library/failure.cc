@@ -85,11 +85,12 @@ std::optional<Duration> ParseRetryHere(const std::string& text) {
 }
 
 // A proxy without a route causes UNIMPLEMENTED too. Unless it has sent an HTTP page, it can be told
-// from an older server only by a method that every release has, or by one that follows CheckRun.
+// from an older server only by a method that every supported release has.
 bool IsUnimplementedAtProxy(const WireFailure& failure) {
   constexpr std::array kAlwaysImplemented = {
-      "/Acquire", "Locks/Renew", "/Release", "/Cancel",    "/Watch", "/Campaign",     "/Proclaim",
-      "/Resign",  "/Observe",    "/Open",    "/KeepAlive", "/Close", "/GetNamespace", "/RecordRun"};
+      "/Acquire",      "Locks/Renew", "/Release",  "/Cancel",      "/Watch",        "/Campaign",
+      "/Proclaim",     "/Resign",     "/Observe",  "/Open",        "/KeepAlive",    "/Close",
+      "/GetNamespace", "/RecordRun",  "/CheckRun", "/CheckPeriod", "/AcquireShared"};
   if (failure.message.ends_with(" does not implement this method")) {
     return false;  // Our own listeners say this.
   }

@@ -53,25 +53,10 @@ Result<CheckRunResult> JobRun::SendCheck() {
   HF_RETURN_IF_ERROR(Validate());
   const Once& once = call_.once();
   if (once.is_periodic()) {
-    auto answer = client_.CheckPeriod(lock_.resource, once, call_.Elapsed(BootNow()),
-                                      lock_.namespace_name, stop_);
-    if (answer.ok() || answer.error().code != ErrorCode::kUnsupported ||
-        once.calendar != Calendar::kNone) {
-      return answer;
-    }
+    return client_.CheckPeriod(lock_.resource, once, call_.Elapsed(BootNow()), lock_.namespace_name,
+                               stop_);
   }
-  auto answer = client_.CheckRun(lock_.resource, once, lock_.namespace_name, stop_);
-  if (answer.ok() && once.is_periodic() && call_.MayHaveLeftPeriod(BootNow(), WallNow())) {
-    result_.missed = true;
-    return UnavailableError(
-        "the service has responded only in the next period, and is too old to check an earlier "
-        "one");
-  }
-  // The service has supported the first check, so this response is a proxy's.
-  if (!answer.ok() && answer.error().code == ErrorCode::kUnsupported && !due_.key.empty()) {
-    return UnavailableError(answer.error().message);
-  }
-  return answer;
+  return client_.CheckRun(lock_.resource, once, lock_.namespace_name, stop_);
 }
 
 bool JobRun::Check() {

@@ -267,7 +267,7 @@ void LockFlow::OnAcquireFailed(BootTime now) {
       shared_.identity.Answered(sequence_);  // nothing was done, and it is not asked again
     }
     LockUpdate update = current_;
-    update.error = is_shared() ? ExplainMissingSharedLocks(*ask_->error()) : *ask_->error();
+    update.error = *ask_->error();
     NotAcquired(std::move(update));
   }
 }

@@ -12,8 +12,9 @@ bool LostItsPlace(const AcquireRequest& request, const Refusal& refusal) {
   if (IsDeliberate(refusal.cause) || Planted(Bug::kDroppedWaiterGivesUp)) {
     return false;
   }
-  // Below feature level 6, the retry of a dropped waiter gets kCancelled without a cause. kEnded
-  // means that its turn came while it was away. A session that it never named is that of an agent.
+  // The retry of a dropped waiter gets kCancelled, from release 0.4.0 perhaps without a cause.
+  // kEnded means that its turn came while it was away. A session that it never named is that of an
+  // agent.
   return refusal.code == RefusalCode::kCancelled || refusal.code == RefusalCode::kEnded ||
          (refusal.code == RefusalCode::kSessionEnded && request.session_id.empty());
 }

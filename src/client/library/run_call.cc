@@ -12,7 +12,7 @@ namespace holdfast::client {
 namespace {
 
 // A record lasts for two periods, so none can expire within one period of the call's beginning.
-// This limit applies until the service names a later one, which release 0.3.0 never does.
+// This limit applies until the service names a later one.
 Duration LengthOfPeriod(const Once& once) {
   switch (once.calendar) {
     case Calendar::kDay:
@@ -43,13 +43,6 @@ void RunCall::RecordDue(const DueRun& due) {
     return;
   }
   once_ = {.key = due.key, .remember = due.remember};
-}
-
-bool RunCall::MayHaveLeftPeriod(BootTime now, WallTime wall) const {
-  HF_CHECK(once_.period > Duration{}, "an older service has only periods of a fixed length");
-  const Duration lead = std::min<Duration>(Seconds(30), once_.period / 2);
-  const Duration since_start = (wall.time_since_epoch() + lead) % once_.period;
-  return Elapsed(now) >= Seconds(1) && Elapsed(now) > since_start;
 }
 
 std::optional<Duration> RunCall::WaitLeft(BootTime now) const {

@@ -18,10 +18,6 @@ class RunCall {
   const Once& once() const { return once_; }
   Duration Elapsed(BootTime now) const { return now - began_; }
   void RecordDue(const DueRun& due);
-  // An older service can only say which period it is now. Returns whether that may not be the
-  // call's own, because the response was late and a period has begun meanwhile by this machine's
-  // clock.
-  bool MayHaveLeftPeriod(BootTime now, WallTime wall) const;
 
   // Returns for how long the caller still waits, or nothing if that has no limit.
   std::optional<Duration> WaitLeft(BootTime now) const;

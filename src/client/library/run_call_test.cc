@@ -19,19 +19,10 @@ TEST(RunCall, TheFirstResponseFixesTheKeyAndTheDeadline) {
   EXPECT_TRUE(call.WaitsUntilMissed());
 }
 
-TEST(RunCall, WithAnOlderServiceACallWaitsForOnePeriod) {
+TEST(RunCall, UntilTheServiceNamesADeadlineACallWaitsForOnePeriod) {
   RunCall call({.period = Seconds(60)}, Seconds(600), kCallBegins);
-  call.RecordDue({"first", Seconds(120)});
   EXPECT_EQ(call.WaitLeft(kCallBegins + Seconds(10)), Seconds(50));
   EXPECT_TRUE(call.WaitsUntilMissed());
-}
-
-TEST(RunCall, ALateResponseOfAnOlderServiceCountsOnlyWithinThePeriod) {
-  const RunCall call({.period = Seconds(3600)}, std::nullopt, kCallBegins);
-  const WallTime boundary(Seconds(3600 * 500'000 - 30));
-  EXPECT_FALSE(call.MayHaveLeftPeriod(kCallBegins + Millis(900), boundary));
-  EXPECT_FALSE(call.MayHaveLeftPeriod(kCallBegins + Seconds(600), boundary + Seconds(600)));
-  EXPECT_TRUE(call.MayHaveLeftPeriod(kCallBegins + Seconds(601), boundary + Seconds(600)));
 }
 
 TEST(RunCall, AShortWaitEndsWithoutAMissAndAKeyHasNoDeadline) {

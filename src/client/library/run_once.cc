@@ -64,14 +64,6 @@ Result<SearchPage<RunRecord>> DecodeRuns(std::string_view body) {
   return page;
 }
 
-// Says what a request needs if an older server or agent does not know it. The service's own error
-// about its feature level says that already.
-Error ExplainUnknownMethod(const Error& error, const std::string& feature) {
-  return error.code == ErrorCode::kUnsupported && error.field.empty()
-             ? error.WithContext(feature + " needs servers and agents newer than 0.3.0")
-             : error;
-}
-
 // Returns the outcome, unless `run` has it.
 std::optional<RunOnceResult::Outcome> RunUnderLock(Work& work, const std::string& lease_id,
                                                    JobRun& run, const Job& job) {
@@ -147,9 +139,7 @@ Result<CheckRunResult> Client::CheckPeriod(const std::string& resource, const On
   if (answer.ok()) {
     return DecodeCheck(answer->body, answer->timing.sent);
   }
-  return ExplainUnknownMethod(answer.error(), once.calendar == Calendar::kNone
-                                                  ? "CheckPeriod"
-                                                  : "a calendar period, from feature level 7,");
+  return answer.error();
 }
 
 Result<CheckRunResult> Client::CheckRun(const std::string& resource, const Once& once,
@@ -161,15 +151,10 @@ Result<CheckRunResult> Client::CheckRun(const std::string& resource, const Once&
   to.set_key(once.key);
   WriteDuration(once.remember, *to.mutable_remember());
   WriteDuration(once.period, *to.mutable_period());
-  auto result =
-      impl_->Ask(Repeat::kRead,
-                 Expecting<v1::CheckRunResponse>(Raw("/holdfast.v1.Locks/CheckRun", to), resource),
-                 DecodeCheckRun, Duration::max(), stop);
-  if (!result.ok() && result.error().code == ErrorCode::kUnsupported) {
-    return result.error().WithContext(
-        "a job that runs once needs feature level 6, and servers and agents newer than 0.2.0");
-  }
-  return result;
+  return impl_->Ask(
+      Repeat::kRead,
+      Expecting<v1::CheckRunResponse>(Raw("/holdfast.v1.Locks/CheckRun", to), resource),
+      DecodeCheckRun, Duration::max(), stop);
 }
 
 Result<RecordRunResult> Client::RecordRun(const std::string& resource, const std::string& lease_id,
@@ -193,8 +178,7 @@ Result<SearchPage<RunRecord>> Client::ListRuns(const RunSearch& search) {
   to.set_last_only(search.last_only);
   to.set_page_size(search.page_size);
   to.set_page_token(search.page_token);
-  auto page = impl_->Ask(Repeat::kRead, Raw("/holdfast.v1.Locks/ListRuns", to), DecodeRuns);
-  return page.ok() ? std::move(page) : ExplainUnknownMethod(page.error(), "a list of runs");
+  return impl_->Ask(Repeat::kRead, Raw("/holdfast.v1.Locks/ListRuns", to), DecodeRuns);
 }
 
 Status Client::ForgetRun(const std::string& resource, const std::string& key,
@@ -209,7 +193,7 @@ Status Client::ForgetRun(const std::string& resource, const std::string& key,
     return Expecting<v1::ForgetRunResponse>(Raw("/holdfast.v1.Locks/ForgetRun", to), resource);
   };
   const auto answer = impl_->Wait(Repeat::kOnce, {}, make, {});
-  return answer.ok() ? Status() : ExplainUnknownMethod(answer.error(), "forgetting a run");
+  return answer.ok() ? Status() : answer.error();
 }
 
 RunOnceResult Client::RunOnce(const RunOnceGoal& goal, const Job& job,

@@ -35,12 +35,4 @@ Result<std::vector<std::string>> MakeSlotFences(std::uint64_t token, const std::
   return fences;
 }
 
-Error ExplainMissingSharedLocks(const Error& error) {
-  if (error.code != ErrorCode::kUnsupported) {
-    return error;
-  }
-  return error.WithContext(
-      "shared locks need feature level 6, and servers and agents newer than 0.2.0");
-}
-
 }  // namespace holdfast::client

@@ -1,5 +1,4 @@
-// What the library checks before it sends a request for a shared lock, and how it explains a
-// service that has no shared locks.
+// What the library checks before it sends a request for a shared lock.
 #pragma once
 
 #include <cstdint>
@@ -21,9 +20,5 @@ Status RequireExclusive(const AcquireRequest& request, const std::string& what);
 // their former holders. A token of 0 means that the caller is no such holder, which is an error.
 Result<std::vector<std::string>> MakeSlotFences(std::uint64_t token, const std::string& resource,
                                                 std::uint64_t count);
-
-// Adds what shared locks need to an error that says that the service does not support a request.
-// It returns other errors unchanged.
-Error ExplainMissingSharedLocks(const Error& error);
 
 }  // namespace holdfast::client

@@ -100,15 +100,6 @@ TEST_F(LocalQueueTest, ReadersOverlapButDoNotOvertakeAWriter) {
   EXPECT_EQ(session->NextInQueue("r"), late_readers);
 }
 
-TEST_F(LocalQueueTest, AServiceWithoutSharedLocksIsExplainedAndNotAskedAgain) {
-  LockFlow* flow = Add(true);
-  stage.Play(*flow);
-  stage.Fail(Final(ErrorCode::kUnsupported));
-  EXPECT_TRUE(stage.sent.empty());
-  ASSERT_EQ(flow->current().state, LockState::kNotAcquired);
-  EXPECT_NE(flow->current().error->message.find("feature level 6"), std::string::npos);
-}
-
 // No request of these tests is sent, so the socket need not exist.
 struct InvalidModeTest : ::testing::Test {
   InvalidModeTest() {

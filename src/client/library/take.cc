@@ -62,10 +62,7 @@ class Client::Impl::TakeCall {
     if (options_.stop.stop_requested()) {
       return Cancelled();
     }
-    // A take has no request id, so a second attempt could spend the tokens twice.
-    const Status supported = CheckSupport();
-    const auto answer =
-        supported.ok() ? Send(Repeat::kOnce, prices_, options_.wait) : supported.error();
+    const auto answer = Send();
     if (!answer.ok()) {
       return options_.stop.stop_requested() ? Cancelled() : DecideWithoutService(answer.error());
     }
@@ -94,44 +91,16 @@ class Client::Impl::TakeCall {
     client_.unchecked_requests += is_counted ? 1 : 0;
   }
 
-  Result<SingleCall::Answer> Send(Repeat repeat, const std::vector<Price>& prices, Duration wait) {
-    RawRequest request = namespace_name_.has_value() ? EncodeTake(*namespace_name_, prices, wait)
-                                                     : EncodeAllow(prices, wait);
-    return client_.Wait(repeat,
+  Result<SingleCall::Answer> Send() {
+    RawRequest request = namespace_name_.has_value()
+                             ? EncodeTake(*namespace_name_, prices_, options_.wait)
+                             : EncodeAllow(prices_, options_.wait);
+    // A take has no request id, so a second attempt could spend the tokens twice.
+    return client_.Wait(Repeat::kOnce,
                         {.timeout = deadline_ - client_.runner.Now(),
                          .stop = options_.stop,
                          .on_outage = ToOnOutage(options_.on_unavailable)},
                         [&request](BootTime /*now*/) { return std::move(request); }, {});
-  }
-
-  // Release 0.2.0 ignores a wait and a window, so it would refund to the wrong window. It is
-  // recognized by accepting a wait that is too long. That request costs nothing.
-  Status CheckSupport() {
-    const bool waits = options_.wait > Duration::zero();
-    const bool names_window = std::any_of(prices_.begin(), prices_.end(), [](const Price& price) {
-      return price.window.has_value();
-    });
-    if ((!waits && !names_window) || prices_.empty() || client_.knows_turns) {
-      return {};
-    }
-    const Price& first = prices_.front();
-    const auto answer =
-        Send(Repeat::kRead,
-             {{.pool = first.pool, .key = first.key, .cost = 0, .hash_key = first.hash_key}},
-             2 * kTakeWaitMax);
-    if (answer.ok()) {
-      return Error{ErrorCode::kUnsupported,
-                   std::string(waits ? "waiting for a turn" : "a refund to a window") + " needs " +
-                       (namespace_name_.has_value() ? "a server" : "an agent") +
-                       " newer than 0.2.0",
-                   waits ? "wait" : "window", "absent, until you upgrade"};
-    }
-    if (answer.error().code != ErrorCode::kInvalidArgument ||
-        !answer.error().field.ends_with("wait")) {
-      return answer.error();
-    }
-    client_.knows_turns = true;
-    return {};
   }
 
   Result<TakeResult> DecideWithoutService(const Error& error) const {

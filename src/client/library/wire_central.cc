@@ -72,14 +72,9 @@ DecidedBucket WithUsage(PriceResult result, const Message& from, const v1::Limit
   if (!is_known || IsUndecided(result.refusal)) {
     return bucket;
   }
-  const std::uint64_t capacity = spec.window == LimitWindow::kNone ? spec.burst : spec.tokens;
-  bucket.result.limit = capacity;
+  bucket.result.limit = spec.window == LimitWindow::kNone ? spec.burst : spec.tokens;
   if (result.mode != LimitMode::kLeased) {
-    // Release 0.2.0 reports only what is left.
-    const bool has_count =
-        from.used() > 0 || from.window_end() != 0 || result.refusal == TakeRefusal::kKeyLimit;
-    bucket.result.used =
-        has_count ? from.used() : capacity - std::min(capacity, result.remaining) + result.debt;
+    bucket.result.used = from.used();
   }
   if (from.window_end() != from.window_start()) {
     bucket.result.window = from.window_start();
@@ -104,7 +99,8 @@ WindowUsage ReadWindowUsage(const v1::WindowUsage& from) {
           .remaining = from.remaining(),
           .start = from.start(),
           .end = from.end(),
-          .adjustment = from.adjustment()};
+          .adjustment = from.adjustment(),
+          .maybe_billed = from.maybe_billed()};
 }
 
 KeyUsage ReadKeyUsage(const v1::KeyUsage& from) {

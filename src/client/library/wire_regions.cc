@@ -114,12 +114,6 @@ Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body) {
     to.voters.push_back(
         {voter.endpoint(), voter.answers(), voter.leads(), voter.version(), voter.problem()});
   }
-  // An older server sends only the messages of its alarms.
-  if (to.alarms.empty()) {
-    for (const std::string& message : from.alarms()) {
-      to.alarms.push_back({{}, {}, message, {}});
-    }
-  }
   for (const v1::DomainMove& move : from.moves()) {
     to.moves.push_back({move.domain(), move.epoch(), move.cause(), move.from_region(),
                         move.to_region(), TimeOf(move.at())});

@@ -84,7 +84,8 @@ TEST(Classify, OnlyHoldfastSaysThatAMethodIsUnsupported) {
     return Classify({true, grpc_code, "host:1: " + message, {}, {}, "/holdfast.v1.Locks/" + method})
         .error.code;
   };
-  EXPECT_EQ(code(12, "", "CheckRun"), ErrorCode::kUnsupported);
+  EXPECT_EQ(code(12, "", "CheckRun"), ErrorCode::kUnavailable);
+  EXPECT_EQ(code(12, "", "LaterMethod"), ErrorCode::kUnsupported);
   EXPECT_EQ(code(12, "this listener does not implement this method", "Acquire"),
             ErrorCode::kUnsupported);
   EXPECT_EQ(code(12, "the agent does not implement this method", "CheckRun"),

@@ -34,7 +34,7 @@ enum class LimitWindow {
 // changed once the pool exists.
 struct LimitSpec {
   // A token bucket gains `tokens` in `period_seconds`. A window admits `tokens`. A limit of 0
-  // refuses every cost. It needs feature level 6, and a `burst` of 0.
+  // refuses every cost. It needs a `burst` of 0.
   std::uint64_t tokens = 0;
   std::uint64_t period_seconds = 0;  // It must be 0 for calendar windows.
   std::uint64_t burst = 0;           // What a full token bucket holds. It must be 0 for windows.
@@ -93,7 +93,7 @@ enum class OnUnavailable {
 
 struct TakeOptions {
   // If the token buckets cannot pay now, the call reserves the next free turn and sleeps until it,
-  // unless it is further away than this. At most 24 hours. It needs feature level 6.
+  // unless it is further away than this. At most 24 hours.
   Duration wait{};
   // Replaces ClientOptions::timeout for this request. It does not cover the sleep.
   std::optional<Duration> timeout{};
@@ -188,6 +188,9 @@ struct WindowUsage {
   std::int64_t end = 0;
   // The refunds for earlier periods that arrived during this one, as a negative amount.
   std::int64_t adjustment = 0;
+  // Whether this closed period was the key's previous window when an upgrade began to keep closed
+  // periods. A job that billed `previous` may have billed it already.
+  bool maybe_billed = false;
 };
 
 struct KeyUsage {
@@ -209,8 +212,8 @@ struct ListKeyUsageRequest {
   std::uint32_t page_size = 0;   // At most 1,000. The default is 100.
   std::string page_token{};      // It is empty for the first page.
   std::string namespace_name{};  // The default is the client's own.
-  // Also lists the keys whose only usage is in older closed periods. Check first that the pool has
-  // `has_closed_periods`, because release 0.3.0 ignores this.
+  // Also lists the keys whose only usage is in older closed periods. The pool must have
+  // `has_closed_periods`.
   bool closed = false;
 };
 
@@ -241,10 +244,10 @@ struct CentralPool {
   std::optional<PriceResult> bucket;
   RequestRates rates;
   std::vector<BusyKey> busiest_keys;  // At most 20, busiest first. A list of pools omits them.
-  std::optional<KeyUsage> usage{};    // Of the same bucket as `bucket`. Release 0.2.0 has none.
+  std::optional<KeyUsage> usage{};    // Of the same bucket as `bucket`.
   std::uint64_t plans = 0;            // The keys that have a plan. They are not among `keys`.
   bool store_keys = false;            // Whether the pool stores the text of long keys.
-  // Whether KeyUsage has `closed`. That needs feature level 7, and windows of a day or more.
+  // Whether KeyUsage has `closed`. That needs windows of a day or more.
   bool has_closed_periods = false;
   bool has_lost_periods = false;  // A closed period is missing, because there was no room for it.
 };

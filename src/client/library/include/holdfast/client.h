@@ -11,7 +11,7 @@
 //   done.
 //
 //   kUnknownOutcome: it may have been done. Verbs with a request id may be asked again with the
-//   same one; renew, release, resign, cancel, close, proclaim, namespace set, feature level and
+//   same one; renew, release, resign, cancel, close, proclaim, namespace set and
 //   SetPool may simply be repeated; after break, namespace create and delete, and DropPool, look
 //   before repeating.
 #pragma once
@@ -129,11 +129,11 @@ class HOLDFAST_API Client {
   // Lists records by lock, and the oldest first.
   Result<SearchPage<RunRecord>> ListRuns(const RunSearch& search);
   // Makes the job due again for this key, or fails with kNotFound if it has no such record. It
-  // needs an administrator, and feature level 7.
+  // needs an administrator.
   Status ForgetRun(const std::string& resource, const std::string& key, const std::string& reason,
                    const std::string& namespace_name = {});
 
-  // --- locks that are kept elsewhere; from feature level 3 ---
+  // --- locks that are kept elsewhere ---
   // The next token, for whoever holds such a lock. Look whether it is still held when this returns.
   Result<AllotResult> AllotToken(const std::string& resource,
                                  const std::string& namespace_name = {});
@@ -184,6 +184,8 @@ class HOLDFAST_API Client {
   // Ends the block after a restore early, and returns what was left of it. Without a namespace it
   // ends all blocks. NOT_FOUND if no block is left at all.
   Result<Block> LiftBlock(const std::optional<std::string>& name_space, const std::string& reason);
+  // Returns the feature level of the service, which rises by itself. `accepted` says whether it has
+  // reached `level`. A level that the service does not know is kUnsupported.
   Result<FeatureLevelResult> SetFeatureLevel(std::uint32_t level);
   // Passes a backup file to `write` in order, without verifying it. If the download breaks off,
   // another file begins at offset 0. It needs an administrator of all namespaces.
@@ -199,7 +201,7 @@ class HOLDFAST_API Client {
   // Forgets a node of a replicated cluster that is gone for good: the log no longer waits for it.
   // The text says why not; empty: it was done.
   Result<std::string> RemoveNode(const std::string& name);
-  // GetStatus, and what later releases know beside it.
+  // The same as GetStatus, with further details.
   Result<DetailedStatus> GetDetailedStatus();
   // Of all namespaces that the caller may use if `namespace_name` is empty. `limit`: 0 .. 1024.
   Result<HotResources> ListHotResources(const std::string& namespace_name, std::uint32_t limit);
@@ -251,8 +253,7 @@ class HOLDFAST_API Client {
   // --- pools of quota ---
   // Keeps this program's part of pools in the background and decides in its memory; see quota.h.
   std::unique_ptr<Quota> KeepQuota(const QuotaGoal& goal);
-  // Makes the pool, or changes it to this. kUnsupported with the field "level": the service is at a
-  // feature level that has no quotas yet.
+  // Makes the pool, or changes it to this.
   Result<SetPoolResult> SetPool(const std::string& pool, const PoolSpec& spec,
                                 const std::string& namespace_name = {});
   // False: there is none.
@@ -262,10 +263,10 @@ class HOLDFAST_API Client {
   Result<PoolPage> ListPools(const std::string& prefix, const std::string& page_token = {},
                              const std::string& namespace_name = {});
 
-  // --- central pools; from feature level 5, and kUnsupported from an older release ---
+  // --- central pools ---
   // Creates the pool, or changes it. Its buckets keep what they have spent. Safe to repeat.
   // `store_keys` sets whether the pool stores the text of keys that are longer than 15 bytes, so
-  // that ListKeyUsage() can show it. It needs feature level 6. Without it, that does not change.
+  // that ListKeyUsage() can show it. Without it, that does not change.
   Result<SetCentralPoolResult> SetCentralPool(const std::string& pool, const LimitSpec& spec,
                                               const std::string& namespace_name = {},
                                               std::optional<bool> store_keys = {});
@@ -279,7 +280,7 @@ class HOLDFAST_API Client {
                                            const std::string& page_token = {},
                                            const std::string& namespace_name = {});
   // Sets or removes the plans of 1 to 500 different keys, either all or none. The keys keep what
-  // they have spent. It needs feature level 6. Safe to repeat.
+  // they have spent. Safe to repeat.
   Result<SetKeyPlansResult> SetKeyPlans(const std::string& pool,
                                         const std::vector<KeyPlanChange>& changes,
                                         const std::string& namespace_name = {});
@@ -290,8 +291,7 @@ class HOLDFAST_API Client {
   // --- rate limit requests ---
   // Both methods decide 1 to 256 prices as one request. A refusal is a normal result. A mistake,
   // such as a missing key or an unknown pool, is an error that names the field, and spends nothing.
-  // A request is never sent twice, so after kUnknownOutcome the tokens may have been spent. A
-  // wait or a refund's window is kUnsupported at release 0.2.0, and spends nothing there.
+  // A request is never sent twice, so after kUnknownOutcome the tokens may have been spent.
   //
   // Asks a server, which decides central pools only. Either all prices are paid, or none.
   Result<TakeResult> Take(const std::vector<Price>& prices, const std::string& namespace_name = {},

@@ -2,7 +2,7 @@
 // cluster's leaders. proto/holdfast/v1/inspection.proto explains the filters and who sees what.
 //
 // The node that is asked responds from its own state, which may lag behind, so do not use these
-// results to decide who owns a lock. An agent and an older release respond with kUnsupported.
+// results to decide who owns a lock. An agent responds with kUnsupported.
 #pragma once
 
 #include <cstdint>
@@ -71,7 +71,7 @@ struct FoundLock {
   ListItem lock;
   std::string value;
   std::optional<ProcessInfo> holder_process;
-  // Whether `contains` was applied. A node of release 0.2.0 ignores it, and lists every lock.
+  // Whether `contains` was applied.
   bool matched = false;
   // The first waiter with the words of `contains` that the name and the holder lack.
   std::optional<Waiter> matching_waiter = {};
@@ -126,7 +126,7 @@ struct Alarm {
 
 struct StatusWithAlarms {
   DetailedStatus detailed;
-  std::vector<Alarm> alarms;  // An older release has none.
+  std::vector<Alarm> alarms;
 };
 
 }  // namespace holdfast::client

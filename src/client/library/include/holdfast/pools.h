@@ -81,7 +81,7 @@ struct Pool {
   PoolSize free;
   std::uint64_t pot = 0;  // tokens that are with no agent
   std::vector<PoolAgent> leases;
-  // Also of agents without a lease. Empty at a standby whose leader runs an older release.
+  // Also of agents without a lease.
   std::vector<PoolUsage> usage;
 };
 

@@ -69,11 +69,11 @@ struct RegionsStatus {
 };
 
 struct RegionAlarm {
-  std::string code;     // stable, such as "TIER_UNREACHABLE"; empty from an older service
+  std::string code;     // stable, such as "TIER_UNREACHABLE"
   std::string subject;  // the region, voter or alias that it is about; may be empty
   std::string message;
-  WallTime since{};            // zero from an older service
-  std::string next_step = {};  // empty from an older service
+  WallTime since{};
+  std::string next_step = {};
 };
 
 // A member of the global tier, as the region's leader last saw it.

@@ -1,5 +1,5 @@
-// Runs a job on one machine only, until it has succeeded once in a period or for a key. It needs
-// feature level 6. docs/guides/run-once.md has the rules, and what a failure can do.
+// Runs a job on one machine only, until it has succeeded once in a period or for a key.
+// docs/guides/run-once.md has the rules, and what a failure can do.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace holdfast::client {
 
-// A week begins on Monday. These periods need feature level 7.
+// A week begins on Monday.
 enum class Calendar { kNone, kDay, kWeek, kMonth };
 
 // Set either `period`, or `calendar` and `time_zone`, or `key` and `remember`.

@@ -113,7 +113,7 @@ struct AcquireRequest {
   Duration wait{};              // 0: try once
   std::map<std::string, std::string> metadata;
   std::optional<ClientContext> context;
-  // Whether other shared requests may hold the lock at the same time. This needs feature level 6.
+  // Whether other shared requests may hold the lock at the same time.
   // Elections, jobs that run once and Redlock are always exclusive, and reject these three options.
   bool shared = false;
   // The most permits that may be in use while this request holds the lock, from 1 to 1,000,000. It
@@ -352,7 +352,7 @@ struct BreakRequest {
   bool dry_run = false;
   bool now = false;
   bool unsafe = false;
-  // Breaks only the holder with this token, and not all of them. This needs feature level 6.
+  // Breaks only the holder with this token, and not all of them.
   std::optional<std::uint64_t> fencing_token = std::nullopt;
 };
 
@@ -543,12 +543,11 @@ struct Policy {
   std::optional<Duration> request_memory;
   std::optional<std::uint64_t> request_bytes_per_tenant;
   std::optional<Duration> detach_grace;
-  // Servers of releases without feature level 5 do not report these two.
   std::optional<Duration> redis_ttl_max = std::nullopt;
   std::optional<bool> redis_endless_locks = std::nullopt;
-  std::optional<std::uint32_t> runs_per_tenant = std::nullopt;       // From feature level 6.
-  std::optional<std::uint32_t> holders_per_resource = std::nullopt;  // From feature level 6.
-  std::optional<std::uint32_t> quota_share_percent = std::nullopt;   // From feature level 7.
+  std::optional<std::uint32_t> runs_per_tenant = std::nullopt;
+  std::optional<std::uint32_t> holders_per_resource = std::nullopt;
+  std::optional<std::uint32_t> quota_share_percent = std::nullopt;
 };
 
 enum class NamespaceOutcome { kUnspecified, kOk, kNotFound, kExists, kNotEmpty, kLimit };
