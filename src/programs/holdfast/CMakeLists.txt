@@ -1,6 +1,6 @@
 holdfast_module(cli
   SOURCES agent_command.cc answers.cc audit_command.cc bench_program.cc block_commands.cc cluster_tools.cc
-          completion_command.cc demo_verb.cc doctor_command.cc election_verbs.cc feature_level.cc guard_commands.cc
+          completion_command.cc demo_verb.cc doctor_command.cc election_verbs.cc guard_commands.cc
           holding_command.cc journal_rows.cc journal_verbs.cc lock_verbs.cc look_verbs.cc members_command.cc
           namespace_transfer.cc namespace_verbs.cc pool_options.cc quota_output.cc quota_demo_command.cc
           quota_explain.cc quota_inspect_commands.cc quota_simulate.cc quota_commands.cc redlock_command.cc refresh.cc
@@ -8,7 +8,7 @@ holdfast_module(cli
           ttl_warning.cc verify_verb.cc central_output.cc limit_replay.cc pool_lookup.cc pool_plan.cc
           quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc cluster_access.cc
           cluster_commands.cc cluster_folders.cc cluster_setup_commands.cc sharing_output.cc key_plan.cc key_plan_file.cc
-          quota_plan_commands.cc quota_usage_command.cc usage_output.cc backup_download.cc
+          quota_plan_commands.cc quota_usage_command.cc usage_output.cc backup_download.cc feature_level_command.cc
           identity_commands.cc identity_profile.cc replace_ca_command.cc cluster_changes.cc cluster_init.cc
           bootstrap_command.cc cluster_status.cc region_changes.cc region_identities.cc run_commands.cc holding_output.cc
   DEPS agent_daemon auth base client cluster_bootstrap cluster_setup cmdline codec connect console core csv demo

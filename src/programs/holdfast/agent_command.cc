@@ -154,12 +154,10 @@ void AddAgentCommand(CommandLine& line) {
       .Names("--create-pools", settings->pool_regions,
              "Create a leased pool for each new CL.THROTTLE key, shared by these regions; needs an "
              "administrator's token, and the namespace must exist in a global cluster too")
-      .Names("--make-pools", settings->pool_regions, "Older name of --create-pools")
       .Path("--data-dir", settings->state_directory,
             "Directory for the agent's ID and state. Without it, each start is a new agent, the "
             "previous agent's quota is freed only when its lease expires, and sessions are stored "
             "next to the socket")
-      .Path("--state-dir", settings->state_directory, "Older name of --data-dir")
       .LogLevel()
       .Text("--name", settings->name,
             "ID of a new agent, which needs --data-dir (random), and its name in gossip (host and "

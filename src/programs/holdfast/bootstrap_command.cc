@@ -212,7 +212,7 @@ void AddBootstrapCommand(CommandLine& line) {
       .Text("--nodes", options->nodes, "Found a cluster on these pods, given as in cluster.nodes")
       .Text("--marker", options->marker, "The ConfigMap that records the founding")
       .Flag("--founded", options->is_founded, "Found nothing, and only create that ConfigMap")
-      .Flag("--renew", options->renews, "Create no secret, and shorten the certificates of 0.3.0")
+      .Flag("--renew", options->renews, "Create no secret, and replace long-lived certificates")
       .Time("--timeout", options->timeout, "How long to wait (10m)")
       .Example("holdfast cluster bootstrap --namespace locks --token-secret t --identities admin")
       .Exits({kDamaged})

@@ -69,7 +69,7 @@ Check CheckService(const std::string& endpoint, const Error& error) {
   return check;
 }
 
-// The server knows the remedy, unless it runs a release without alarms.
+// The server knows the remedy, if it has raised an alarm.
 std::string NextStepForEtcd(const std::vector<client::Alarm>& alarms, const std::string& member) {
   for (const client::Alarm& alarm : alarms) {
     if (alarm.subject == member) {
@@ -159,10 +159,7 @@ void CheckRegion(client::Client& client, const Connection& connection, const std
        status.renewed ? ""
                       : "check the etcd cluster named by global.etcd, and the region's alarms"});
   for (const client::RegionAlarm& alarm : regions->alarms) {
-    checks.push_back({endpoint, alarm.code.empty() ? "alarm" : "alarm " + alarm.code, false,
-                      alarm.message,
-                      alarm.next_step.empty() ? "see the alarms in docs/operating/regions.md"
-                                              : alarm.next_step});
+    checks.push_back({endpoint, "alarm " + alarm.code, false, alarm.message, alarm.next_step});
   }
 }
 
@@ -172,7 +169,7 @@ Check CheckRights(client::Client& client, const std::string& endpoint) {
   const auto closed =
       client.CloseSession({.namespace_name = {}, .session_id = client::NewRequestId()});
   if (closed.ok()) {
-    // An agent and an older release cannot say who the caller is.
+    // An agent cannot say who the caller is.
     const auto caller = client.WhoAmI();
     const std::string who =
         caller.ok() ? caller->principal + " has the role " + caller->role + " and " : "";

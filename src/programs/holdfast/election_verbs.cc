@@ -13,7 +13,6 @@
 #include "client/library/lost_place.h"
 #include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
-#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/holding_command.h"
 #include "programs/holdfast/ttl_warning.h"
 #include "programs/holdfast/verbs.h"
@@ -125,13 +124,10 @@ int ExitCodeOfEnd(const client::LockUpdate& end) {
 // One campaign from the wish to its end; prints each change of state. After a signal it waits for
 // the service's word only as long as for any answer: the last state is RESIGNING then.
 client::LockUpdate Campaign(const Invocation& invocation, client::Client& client,
-                            SignalWatch& signals, const client::LockGoal& goal,
-                            LevelNotice& level_notice) {
+                            SignalWatch& signals, const client::LockGoal& goal) {
   Updates updates;
   const auto held =
-      client.Lock(goal, level_notice.PrintOnGrant([&updates](const client::LockUpdate& update) {
-        updates.Push(update);
-      }));
+      client.Lock(goal, [&updates](const client::LockUpdate& update) { updates.Push(update); });
   const SignalWatch::Scope on_signal(signals, [&](int) { held->Release(); });
   std::optional<client::LockState> shown;
   std::optional<Patience> patience;
@@ -205,20 +201,12 @@ int Elect(const Invocation& invocation, const ElectOptions& options) {
     client::LockGoal goal = GoalOf(options);
     goal.acquire.wait = wait;
     client.SetLinger(goal.stop_time);
-    LevelNotice level_notice(invocation, client, LevelOfLock(goal.acquire));
-    client::LockUpdate end = Campaign(invocation, client, signals, goal, level_notice);
-    if (end.error.has_value() && NeedsLevel(*end.error) && !signals.came()) {
-      if (const Status raised = RaiseLevelForLock(invocation, client, goal.acquire, *end.error);
-          !raised.ok()) {
-        return Fail(invocation, raised.error());
-      }
-      end = Campaign(invocation, client, signals, goal, level_notice);
-    }
+    client::LockUpdate end = Campaign(invocation, client, signals, goal);
     while (!options.wait.has_value() && !signals.came() && AsksAgain(end, true)) {
       if (end.error.has_value()) {
         std::this_thread::sleep_for(kPauseToAskAgain);
       }
-      end = Campaign(invocation, client, signals, goal, level_notice);
+      end = Campaign(invocation, client, signals, goal);
     }
     if (!IsFinal(end.state)) {
       return Fail(invocation,

@@ -12,10 +12,8 @@
 #include "client/exec/wrapper.h"
 #include "client/library/lost_place.h"
 #include "common/base/lock_name.h"
-#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/holding_output.h"
 #include "programs/holdfast/ttl_warning.h"
-#include "service/core/keys/messages.h"
 #include "service/core/runs/messages.h"
 
 namespace holdfast::cli {
@@ -50,21 +48,11 @@ int GiveUpJob(const Invocation& invocation, const HoldingCommand& holding, exec:
 }
 
 // Makes the first check of a job, so that one which is done needs no lock.
-bool CheckJob(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapper& wrapper,
-              client::Client& client, client::JobRun& job) {
+bool CheckJob(exec::Wrapper& wrapper, client::JobRun& job) {
   Patience patience(job.WaitLeft());
-  const std::uint32_t level = holding.once->calendar != client::Calendar::kNone
-                                  ? core::kCalendarLevel
-                                  : core::RunMessages::kFirstLevel;
   bool is_due = false;
   do {
-    wrapper.Interruptible([&] {
-      LevelNotice level_notice(invocation, client, level);
-      is_due = job.Check();
-      if (!job.result().lock.error.has_value()) {
-        level_notice.Print();
-      }
-    });
+    wrapper.Interruptible([&] { is_due = job.Check(); });
   } while (!job.result().missed && job.result().lock.error.has_value() &&
            patience.GoesOn(*job.result().lock.error));
   return is_due;
@@ -145,12 +133,6 @@ Status WarnBefore(const Invocation& invocation, const HoldingCommand& holding,
   return {};
 }
 
-// Returns whether the lock was refused because the feature level of the service is too low.
-bool LacksLevel(const exec::RunEnd& end) {
-  return end.kind == exec::RunEnd::Kind::kNotAcquired && end.lock.error.has_value() &&
-         NeedsLevel(*end.lock.error);
-}
-
 // Returns whether the wait goes on with a new request.
 bool KeepsWaiting(const HoldingCommand& holding, const exec::RunEnd& end,
                   const client::JobRun* job) {
@@ -170,7 +152,7 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   const auto job = holding.once.has_value() ? std::make_unique<client::JobRun>(
                                                   client, goal.acquire, *holding.once, holding.wait)
                                             : nullptr;
-  if (job != nullptr && !CheckJob(invocation, holding, wrapper, client, *job)) {
+  if (job != nullptr && !CheckJob(wrapper, *job)) {
     return SayCheckEnd(invocation, holding, wrapper, client, *job);
   }
   Patience patience(job != nullptr ? job->WaitLeft() : holding.wait);
@@ -196,27 +178,15 @@ int Run(const Invocation& invocation, const HoldingCommand& holding, exec::Wrapp
   goal.stop_time = times->Sum();
   client.SetLinger(goal.stop_time);  // if this process is killed, its command is yet to be stopped
   const exec::Notices notices = NoticesOf(invocation, holding);
-  std::optional<LevelNotice> level_notice;
-  wrapper.Interruptible(
-      [&] { level_notice.emplace(invocation, client, LevelOfLock(goal.acquire)); });
   const auto begin = [&](client::LockCallback on_update) {
     if (job != nullptr) {
       goal.acquire.wait = job->PlanWait(wait_max);
     }
-    return client.Lock(goal, level_notice->PrintOnGrant(std::move(on_update)));
+    return client.Lock(goal, std::move(on_update));
   };
-  for (bool raised_level = false;;) {
+  while (true) {
     const exec::RunEnd end = wrapper.Run(
         begin, *times, invocation.connection.timeout.value_or(Seconds(10)), notices, job.get());
-    if (LacksLevel(end) && !std::exchange(raised_level, true)) {
-      Status raised;
-      wrapper.Interruptible(
-          [&] { raised = RaiseLevelForLock(invocation, client, goal.acquire, *end.lock.error); });
-      if (!raised.ok()) {
-        return SayError(invocation, raised.error());
-      }
-      continue;
-    }
     if (!KeepsWaiting(holding, end, job.get())) {
       typed_signal = end.typed_signal;
       return Finish(invocation, holding, wrapper, client, end, job.get());
@@ -238,28 +208,11 @@ int RunByRedlock(const Invocation& invocation, const HoldingCommand& holding,
   client::LockGoal goal = holding.goal;
   goal.acquire.wait = *holding.wait;
   goal.stop_time = times->Sum();
-  const bool is_long = LockNameOf(holding).size() > kShortLockNameBytesMax;
-  const std::uint32_t level = is_long ? kLongLockNamesLevel : core::KeyMessages::kFirstLevel;
-  std::optional<LevelNotice> level_notice;
-  wrapper.Interruptible([&] { level_notice.emplace(invocation, client, level); });
   const auto begin = [&](client::LockCallback on_update) {
-    return (*redlock)->Lock(goal, level_notice->PrintOnGrant(std::move(on_update)));
+    return (*redlock)->Lock(goal, std::move(on_update));
   };
-  const auto run = [&] {
-    return wrapper.Run(begin, *times, 2 * holding.redlock->master_timeout,
-                       NoticesOf(invocation, holding));
-  };
-  exec::RunEnd end = run();
-  if (LacksLevel(end)) {
-    Status raised;
-    wrapper.Interruptible([&] { raised = RaiseLevel(invocation, client, level, *end.lock.error); });
-    if (!raised.ok()) {
-      return SayError(invocation, raised.error().WithContext(
-                                      fmt::format("tokens for Redlock{} need feature level {}",
-                                                  is_long ? " with long keys" : "", level)));
-    }
-    end = run();
-  }
+  const exec::RunEnd end = wrapper.Run(begin, *times, 2 * holding.redlock->master_timeout,
+                                       NoticesOf(invocation, holding));
   typed_signal = end.typed_signal;
   return SayEnd(invocation, holding, end, client);
 }

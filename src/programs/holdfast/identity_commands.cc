@@ -21,7 +21,6 @@
 #include "common/base/status_macros.h"
 #include "common/base/time_text.h"
 #include "common/base/token_file.h"
-#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/identity_profile.h"
 #include "programs/holdfast/region_identities.h"
 #include "programs/holdfast/verbs.h"
@@ -163,22 +162,12 @@ Result<T> SendToAll(Targets& targets, bool may_be_unknown,
 template <IdentityMethod kMethod>
 Result<Object> SendIdentityChange(const Invocation& invocation, Targets& targets,
                                   const IdentityOptions& options) {
-  constexpr std::uint32_t kLevel = core::IdentityMessages::kFirstLevel;
   HF_ASSIGN_OR_RETURN(const client::IdentityRequest request, IdentityRequestOf(options));
-  // Only a single server raises its level by itself.
-  LevelNotice notice(invocation, *targets.clusters[0].client,
-                     targets.clusters.size() == 1 ? kLevel : 1);
   std::mutex mutex;
   std::vector<client::Client*> changed;
   Status revoked;
   const auto send = [&](client::Client& client) -> Result<client::IdentityResult> {
     auto sent = (client.*kMethod)(request);
-    // Only a new identity is a reason to raise the level, which cannot be undone.
-    const bool creates =
-        kMethod == &client::Client::AddIdentity || kMethod == &client::Client::ImportIdentity;
-    if (!creates && !sent.ok() && NeedsLevel(sent.error())) {
-      return NotFoundError("there is no identity " + request.name);
-    }
     const std::lock_guard lock(mutex);
     if (sent.ok() && sent->changed) {
       changed.push_back(&client);
@@ -189,10 +178,7 @@ Result<Object> SendIdentityChange(const Invocation& invocation, Targets& targets
   };
   const bool takes_away =
       kMethod == &client::Client::RemoveIdentity || kMethod == &client::Client::RevokeToken;
-  const auto result =
-      SendToAll<client::IdentityResult>(targets, takes_away, [&](client::Client& client) {
-        return SendAtLevel(invocation, client, kLevel, [&] { return send(client); });
-      });
+  const auto result = SendToAll<client::IdentityResult>(targets, takes_away, send);
   // A newer cluster has never heard of the revocation, and must not keep the token.
   for (client::Client* client : revoked.ok() ? std::vector<client::Client*>() : changed) {
     const bool has_created = kMethod == &client::Client::AddIdentity && !request.update;
@@ -201,7 +187,6 @@ Result<Object> SendIdentityChange(const Invocation& invocation, Targets& targets
   }
   HF_RETURN_IF_ERROR(revoked);
   HF_RETURN_IF_ERROR(result);
-  notice.Print();
   Object answer = IdentityFields(result->identity, invocation.format);
   answer.push_back({"changed", !changed.empty()});
   return answer;

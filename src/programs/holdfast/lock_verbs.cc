@@ -14,7 +14,6 @@
 #include "common/base/share.h"
 #include "common/base/value_text.h"
 #include "programs/holdfast/answers.h"
-#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/holding_command.h"
 #include "programs/holdfast/ttl_warning.h"
 #include "programs/holdfast/verbs.h"
@@ -137,12 +136,7 @@ Result<client::AcquireResult> SendAcquire(const Invocation& invocation, client::
       exec::DieOf(signal);  // the service is away, and soon forgets who does not come back
     }
   });
-  auto result = client.Acquire(request);
-  if (!result.ok() && NeedsLevel(result.error())) {
-    const Status raised = RaiseLevelForLock(invocation, client, request, result.error());
-    result = raised.ok() ? client.Acquire(request) : raised.error();
-  }
-  return result;
+  return client.Acquire(request);
 }
 
 // Queues again after a lost place, which changes `request`. The library does not do that, because
@@ -183,7 +177,6 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
   }
   SignalWatch signals;  // before the client, whose threads must not take the signals
   const int code = WithClient(invocation, Purpose::kLease, [&](client::Client& client) {
-    LevelNotice level_notice(invocation, client, LevelOfLock(request));
     auto result = options.request_id.empty()
                       ? AcquireWithinWait(invocation, client, signals, request)
                       : SendAcquire(invocation, client, signals, request);
@@ -191,7 +184,6 @@ int Acquire(const Invocation& invocation, const AcquireOptions& options) {
       return Fail(invocation, result.error(),
                   {.request_id = request.request_id, .look_first = {}, .instead = {}});
     }
-    level_notice.Print();
     if (const client::Refusal* refusal = result->refused()) {
       Object answer = WithHome(AcquireAnswer(*result), client.LastHome());
       if (invocation.format == Format::kText) {

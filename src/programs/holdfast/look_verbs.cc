@@ -217,7 +217,7 @@ void AppendRegion(const Result<client::DetailedRegionsStatus>& regions, Object& 
   }
 }
 
-// Adds nothing if the node runs a release that keeps no history.
+// Adds nothing if the history is empty or cannot be read.
 void AppendLastLeaderChange(client::Client& client, Object& answer) {
   if (const auto changes = client.ListLeaderChanges(); changes.ok() && !changes->empty()) {
     answer.push_back({"last_leader_change", LeaderChangeRow(changes->front())});
@@ -225,7 +225,6 @@ void AppendLastLeaderChange(client::Client& client, Object& answer) {
 }
 
 int ShowStatus(const Invocation& invocation) {
-  constexpr std::uint32_t kLevelOfRegions = 4;
   return WithClient(invocation, [&](client::Client& client) {
     const auto started = std::chrono::steady_clock::now();
     const auto result = client.GetStatusWithAlarms();
@@ -238,8 +237,7 @@ int ShowStatus(const Invocation& invocation) {
     if (detailed.status.node.has_value()) {
       AppendLastLeaderChange(client, answer);
     }
-    if (detailed.status.node.has_value() && detailed.problem.empty() &&
-        detailed.status.feature_level >= kLevelOfRegions) {
+    if (detailed.status.node.has_value() && detailed.problem.empty()) {
       AppendRegion(ProbeRegion(client, invocation.connection, started), answer);
     }
     Print(invocation.format, answer);

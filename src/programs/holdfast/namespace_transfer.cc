@@ -156,7 +156,7 @@ Result<const char*> Put(client::Client& client, const Named& named) {
   const bool missing = result.ok() ? result->outcome == client::NamespaceOutcome::kNotFound
                                    : result.error().code == ErrorCode::kNotFound;
   if (missing) {
-    // From feature level 7, a new namespace would get a share that the exported one did not have.
+    // A new namespace would get a share that the exported one did not have.
     if (IsExportWithoutShare(named.policy)) {
       changes.quota_share_percent = core::Policy{}.quota_share_percent;
     }

@@ -76,12 +76,7 @@ Result<FoundPool> FindPool(client::Client& client, const std::string& name,
   }
   FoundPool found{.leased = std::move(*leased)};
   if (!found.leased.exists) {
-    auto central = client.DescribeCentralPool(name, key);
-    if (central.ok()) {
-      found.central = std::move(*central);
-    } else if (central.error().code != ErrorCode::kUnsupported) {
-      return central.error();
-    }
+    HF_ASSIGN_OR_RETURN(found.central, client.DescribeCentralPool(name, key));
   }
   if (!key.empty() && (found.leased.exists || found.central.exists) &&
       !found.central.spec.per_key) {
@@ -101,7 +96,7 @@ Result<AllPools> ListAllPools(client::Client& client, const Connection& connecti
   const Status central = CollectPages(all.central, [&](const std::string& token) {
     return client.ListCentralPools(prefix, token);
   });
-  if (!central.ok() && central.error().code != ErrorCode::kUnsupported) {
+  if (!central.ok()) {
     return central.error();
   }
   if (!connection.global_endpoints.empty()) {

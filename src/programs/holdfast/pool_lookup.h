@@ -1,5 +1,4 @@
-// Finds pools of either mode at the service. A service without central pools, because its release
-// or its feature level is older, is treated as one that has none.
+// Finds pools of either mode at the service.
 #pragma once
 
 #include <functional>

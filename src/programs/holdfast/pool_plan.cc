@@ -112,7 +112,7 @@ Result<PoolPlan> PlanLeased(const PoolOptions& options, client::PoolSpec spec) {
   return plan;
 }
 
-// Validates the definition as the service will, so that a mistake cannot raise the feature level.
+// Validates the definition as the service will, but names the options in its errors.
 Result<PoolPlan> PlanLimit(const PoolOptions& options, LimitMode mode,
                            const client::LimitSpec& spec) {
   if (options.max_keys.has_value() && !spec.per_key) {

@@ -13,14 +13,11 @@
 #include "client/connect/service.h"
 #include "common/base/status_macros.h"
 #include "programs/holdfast/central_output.h"
-#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/pool_lookup.h"
 #include "programs/holdfast/pool_plan.h"
 #include "programs/holdfast/quota_output.h"
 #include "programs/holdfast/quota_plan_commands.h"
 #include "programs/holdfast/verbs.h"
-#include "service/core/central/messages.h"
-#include "service/core/quota/messages.h"
 
 namespace holdfast::cli {
 namespace {
@@ -43,36 +40,14 @@ Result<client::SetPoolResult> WritePool(client::Client& client, const std::strin
     return client.SetPool(name, plan.leased);
   }
   const auto result = client.SetCentralPool(name, plan.limit, {}, store_keys);
-  if (result.ok()) {
-    return client::SetPoolResult{result->accepted, result->limit, {}};
+  if (!result.ok()) {
+    return result.error();
   }
-  Error error = result.error();
-  if (error.code == ErrorCode::kUnsupported && error.field.empty()) {
-    error = error.WithContext("this limit needs a central pool, which the server does not support");
-    error.field = "mode";
-    error.limit = "leased, until you upgrade the server";
-  }
-  // The definition has passed this release's own checks.
-  if (error.code == ErrorCode::kInvalidArgument && ToCoreSpec(plan.limit).NeedsPlansLevel() &&
-      (error.field == "tokens" || error.field == "window_offset")) {
-    error = error.WithContext(
-        "a limit of 0, or an offset above 28 days, needs a server newer than 0.2.0");
-  }
-  return error;
+  return client::SetPoolResult{result->accepted, result->limit, {}};
 }
 
-std::uint32_t LevelOfPool(const PoolPlan& plan, std::optional<bool> store_keys) {
-  if (plan.mode == client::LimitMode::kLeased) {
-    return core::QuotaMessages::kFirstLevel;
-  }
-  return store_keys.has_value() || ToCoreSpec(plan.limit).NeedsPlansLevel()
-             ? core::kPlansLevel
-             : core::CentralMessages::kFirstLevel;
-}
-
-// `raised_to` is the feature level that the command has set, or 0.
 int PrintSet(const Invocation& invocation, const PoolOptions& options, const PoolPlan& plan,
-             const client::SetPoolResult& result, std::uint32_t raised_to) {
+             const client::SetPoolResult& result) {
   const std::string& name = options.name;
   if (!result.accepted) {
     Print(invocation.format, {{"outcome", "POOL_LIMIT"}, {"pool", name}, {"limit", result.limit}});
@@ -89,17 +64,6 @@ int PrintSet(const Invocation& invocation, const PoolOptions& options, const Poo
     output.push_back({"store_keys", *options.store_keys});
   }
   plan.AddRemarksTo(output);
-  if (raised_to != 0 && invocation.format == Format::kJson) {
-    output.push_back({"feature_level_raised_to", raised_to});
-  } else if (raised_to != 0) {
-    output.push_back({"feature_level",
-                      fmt::format("raised to {}, which {}; older releases can no longer open the "
-                                  "data",
-                                  raised_to,
-                                  leased                           ? "quota needs"
-                                  : raised_to == core::kPlansLevel ? "this pool needs"
-                                                                   : "central pools need")});
-  }
   return PrintOk(invocation, std::move(output));
 }
 
@@ -139,22 +103,12 @@ int CreatePool(const Invocation& invocation, const PoolOptions& options) {
     if (IsLive(present->leased) || (present->central.exists && !present->central.on_demand)) {
       return RefusePool(invocation, "POOL_EXISTS", options.name);
     }
-    const std::uint32_t level = LevelOfPool(*plan, options.store_keys);
-    const LevelNotice level_notice(invocation, client, level);
-    const auto result = SendAtLevel(invocation, client, level, [&] {
-      return WritePool(client, options.name, *plan, options.store_keys);
-    });
+    const auto result = WritePool(client, options.name, *plan, options.store_keys);
     if (!result.ok()) {
       return Fail(invocation, result.error(),
                   {.request_id = {}, .look_first = "quota get " + options.name, .instead = {}});
     }
-    const int code = PrintSet(invocation, options, *plan, *result, level_notice.raised_to());
-    // By the time that somebody asks for last month's usage, it is too late to count it.
-    if (code == kDone && invocation.format == Format::kText && plan->limit.per_key &&
-        plan->limit.window == client::LimitWindow::kMonth) {
-      TellIfUsageIsPartial(invocation, client);
-    }
-    return code;
+    return PrintSet(invocation, options, *plan, *result);
   };
   return WithPoolClient(invocation, options.name, create, plan->mode == client::LimitMode::kLeased);
 }
@@ -173,15 +127,8 @@ int SetPool(const Invocation& invocation, const PoolOptions& options) {
     if (!plan.ok()) {
       return Fail(invocation, plan.error());
     }
-    // Switching off what is off must not raise the feature level.
-    const auto store_keys =
-        options.store_keys == present->central.store_keys ? std::nullopt : options.store_keys;
-    const std::uint32_t level = LevelOfPool(*plan, store_keys);
-    const LevelNotice level_notice(invocation, client, level == core::kPlansLevel ? level : 1);
-    const auto result = SendAtLevel(invocation, client, level, [&] {
-      return WritePool(client, options.name, *plan, store_keys);
-    });
-    return result.ok() ? PrintSet(invocation, options, *plan, *result, level_notice.raised_to())
+    const auto result = WritePool(client, options.name, *plan, options.store_keys);
+    return result.ok() ? PrintSet(invocation, options, *plan, *result)
                        : Fail(invocation, result.error());
   });
 }
@@ -203,19 +150,16 @@ int GetPool(const Invocation& invocation, const BucketArguments& bucket) {
 
 int DeletePool(const Invocation& invocation, const std::string& name) {
   return WithPoolClient(invocation, name, [&](client::Client& client) {
-    // No pools of a mode exist below its feature level, or in a release that lacks the mode.
     auto existed = client.DropPool(name);
-    if (existed.ok() ? !*existed : NeedsLevel(existed.error())) {
+    if (existed.ok() && !*existed) {
       existed = client.DropCentralPool(name);
-      if (existed.ok() ? !*existed : existed.error().code == ErrorCode::kUnsupported) {
-        return RefusePool(invocation, "POOL_NOT_FOUND", name);
-      }
     }
     if (!existed.ok()) {
       return Fail(invocation, existed.error(),
                   {.request_id = {}, .look_first = "quota get " + name, .instead = {}});
     }
-    return PrintOk(invocation, {{"pool", name}});
+    return *existed ? PrintOk(invocation, {{"pool", name}})
+                    : RefusePool(invocation, "POOL_NOT_FOUND", name);
   });
 }
 
@@ -248,8 +192,7 @@ void AddCreatePool(CommandLine& line) {
       "quota create", "",
       "Create a pool. With --rate it is a token bucket, which admits its burst plus what the rate "
       "refills. With --limit it admits that much in each window. A pool is central if it is per "
-      "key, has a window, or is too slow for leasing. On a single server, this command raises the "
-      "feature level if the pool needs it, and reports that in its output.");
+      "key, has a window, or is too slow for leasing.");
   verb.Text("POOL", options->name,
             "Name of the pool: up to 255 lower-case letters, digits and . _ : - /, starting with a "
             "letter or digit")

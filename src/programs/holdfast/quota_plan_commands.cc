@@ -20,7 +20,6 @@
 #include "common/csv/cell.h"
 #include "common/process/program_path.h"
 #include "programs/holdfast/central_output.h"
-#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/key_plan.h"
 #include "programs/holdfast/key_plan_file.h"
 #include "programs/holdfast/pool_plan.h"
@@ -62,8 +61,7 @@ int WithPoolOfPlans(const Invocation& invocation, const std::string& name, const
       return RefusePool(invocation, "POOL_NOT_FOUND", name);
     }
     if (!found->central.usage.has_value()) {
-      return Fail(invocation,
-                  MakeError(ErrorCode::kUnsupported, "plans need a server newer than 0.2.0"));
+      return Fail(invocation, InternalError("the description of the pool lacks its usage"));
     }
     if (found->central.on_demand) {
       return Fail(invocation,
@@ -75,13 +73,6 @@ int WithPoolOfPlans(const Invocation& invocation, const std::string& name, const
     }
     return use(client, found->central);
   });
-}
-
-Result<client::SetKeyPlansResult> SendPlans(const Invocation& invocation, client::Client& client,
-                                            const std::string& pool,
-                                            const std::vector<client::KeyPlanChange>& changes) {
-  return SendAtLevel(invocation, client, core::kPlansLevel,
-                     [&] { return client.SetKeyPlans(pool, changes); });
 }
 
 Status CheckPlanOptions(const SetOptions& options) {
@@ -116,14 +107,11 @@ int ChangeKeyPlan(const Invocation& invocation, const SetOptions& options, clien
     return Fail(invocation, plan.error());
   }
   Object output = {{"outcome", "OK"}, {"pool", pool.name}, {"key", options.bucket.key}};
-  // Removing a plan that does not exist must not raise the feature level.
   if (*plan != present) {
-    LevelNotice level_notice(invocation, client, core::kPlansLevel);
-    const auto result = SendPlans(invocation, client, pool.name, {{options.bucket.key, *plan}});
+    const auto result = client.SetKeyPlans(pool.name, {{options.bucket.key, *plan}});
     if (!result.ok()) {
       return Fail(invocation, result.error());
     }
-    level_notice.Print();
     if (!result->accepted) {
       output.front().value = "PLAN_LIMIT";
       output.push_back({"limit", result->limit});
@@ -146,9 +134,6 @@ int ChangeKeyPlan(const Invocation& invocation, const SetOptions& options, clien
     }
   }
   Print(invocation.format, output);
-  if (present.has_value() && *plan != present && invocation.format == Format::kText) {
-    TellIfUsageIsPartial(invocation, client);
-  }
   return kDone;
 }
 
@@ -292,7 +277,6 @@ class PlanImport {
   }
 
   int Send() {
-    LevelNotice level_notice(invocation_, client_, core::kPlansLevel);
     while (counts_.rows < file_.rows.size() && !signals_.came()) {
       const std::size_t end =
           std::min<std::size_t>(counts_.rows + core::kPlanChangesMax, file_.rows.size());
@@ -300,13 +284,12 @@ class PlanImport {
       for (std::size_t i = counts_.rows; i < end; ++i) {
         changes.push_back(std::move(file_.rows[i].change));
       }
-      const auto result = SendPlans(invocation_, client_, flags_.pool, changes);
+      const auto result = client_.SetKeyPlans(flags_.pool, changes);
       if (!result.ok()) {
         PrintError(invocation_.format, result.error(),
                    Report(/*is_unsure=*/result.error().code == ErrorCode::kUnknownOutcome));
         return ExitCodeOf(result.error());
       }
-      level_notice.Print();
       if (!result->accepted) {
         return PrintReport({{"outcome", "PLAN_LIMIT"}, {"limit", result->limit}}, kNotAcquired);
       }
@@ -382,7 +365,7 @@ int ImportPlans(const Invocation& invocation, ImportFlags& flags) {
   }
   UseBundledEncodings();
   const SignalWatch signals;
-  // The description of any key shows whether the pool and the server can have plans.
+  // The description of any key shows whether the pool can have plans.
   const int code = WithPoolOfPlans(
       invocation, flags.pool, "any", [&](client::Client& client, const client::CentralPool& pool) {
         Result<PlanFile> file = ParsePlanFile(*bytes, pool.spec, flags.file);

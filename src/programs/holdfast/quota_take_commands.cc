@@ -15,7 +15,6 @@
 #include "common/base/clock.h"
 #include "common/cmdline/quota_text.h"
 #include "programs/holdfast/central_output.h"
-#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/pool_lookup.h"
 #include "programs/holdfast/verbs.h"
 #include "service/core/central/limit_spec.h"
@@ -70,11 +69,11 @@ Result<std::int64_t> ParseWindowStart(const std::string& field, std::string_view
   return start;
 }
 
-// A server reports a leased pool as missing, and one without central pools refuses the method.
+// A server reports a leased pool as missing.
 int ExplainFailedTake(const Invocation& invocation, const TakeFlags& flags, const Error& error) {
   const std::string& name = flags.bucket.pool;
   const bool missing = error.code == ErrorCode::kNotFound && error.field == "pool";
-  if (flags.agent || (!missing && error.code != ErrorCode::kUnsupported)) {
+  if (flags.agent || !missing) {
     return Fail(invocation, error,
                 {.request_id = {},
                  .look_first =
@@ -98,35 +97,6 @@ int ExplainFailedTake(const Invocation& invocation, const TakeFlags& flags, cons
                    ? " is leased, so it cannot reserve a turn: create a pool with --mode central"
                    : " is leased, so only an agent can decide its requests: use "
                      "--agent, with the agent's gRPC address as --endpoints")));
-}
-
-// The server would raise its feature level before it finds such a mistake.
-Status CheckBeforeRaising(client::Client& client, const TakeFlags& flags,
-                          const client::Price& price) {
-  const auto pool = client.DescribeCentralPool(price.pool);
-  if (!pool.ok()) {
-    return pool.error();
-  }
-  if (!pool->exists) {
-    return Error{ErrorCode::kNotFound, "there is no central pool " + price.pool, "pool",
-                 "an existing central pool"};
-  }
-  const std::string subject = "the pool " + price.pool;
-  if (pool->spec.per_key == price.key.empty()) {
-    return InvalidArgument("key", price.key.empty() ? "at least one byte" : "none",
-                           subject + (price.key.empty() ? " is per key, but the request has no key"
-                                                        : " is not per key"));
-  }
-  if (flags.wait.has_value() && pool->spec.window != client::LimitWindow::kNone) {
-    return InvalidArgument(
-        "wait", "only for token buckets",
-        subject + " has windows, so it cannot reserve a turn: create a pool with --rate");
-  }
-  if (price.window.has_value() && !pool->spec.allow_refund) {
-    return InvalidArgument("action", "take, check or charge",
-                           subject + " does not allow refunds or resets: set allow_refund");
-  }
-  return {};
 }
 
 int PrintTake(Format format, const client::Price& price, const client::TakeResult& result,
@@ -172,24 +142,12 @@ int RunTake(const Invocation& invocation, const TakeFlags& flags, TakeAction act
   const client::TakeOptions options{.wait = flags.wait.value_or(Duration::zero()),
                                     .on_unavailable = client::OnUnavailable::kRetry,
                                     .stop = stop};
-  const bool needs_level =
-      !flags.agent && (options.wait > Duration::zero() || price.window.has_value());
   return WithClient(invocation, [&](client::Client& client) {
-    LevelNotice level_notice(invocation, client, needs_level ? core::kPlansLevel : 1);
-    if (const Status valid =
-            level_notice.raised_to() == 0 ? Status() : CheckBeforeRaising(client, flags, price);
-        !valid.ok()) {
-      return ExplainFailedTake(invocation, flags, valid.error());
-    }
-    const auto send = [&] {
-      return flags.agent ? client.Allow({price}, options) : client.Take({price}, {}, options);
-    };
     const auto result =
-        needs_level ? SendAtLevel(invocation, client, core::kPlansLevel, send) : send();
+        flags.agent ? client.Allow({price}, options) : client.Take({price}, {}, options);
     if (!result.ok()) {
       return ExplainFailedTake(invocation, flags, result.error());
     }
-    level_notice.Print();
     return PrintTake(invocation.format, price, *result, flags.wait.has_value());
   });
 }

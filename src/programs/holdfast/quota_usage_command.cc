@@ -11,7 +11,6 @@
 #include "client/connect/service.h"
 #include "common/base/errors.h"
 #include "programs/holdfast/pool_lookup.h"
-#include "programs/holdfast/quota_plan_commands.h"
 #include "programs/holdfast/usage_output.h"
 #include "programs/holdfast/verbs.h"
 #include "service/core/central/limit_spec.h"
@@ -179,8 +178,7 @@ int PrintUsage(const Invocation& invocation, const UsageFlags& flags, client::Cl
                                             "the pool " + pool.name + " is not per key"));
   }
   if (!pool.usage.has_value()) {
-    return Fail(invocation,
-                MakeError(ErrorCode::kUnsupported, "usage needs a server newer than 0.2.0"));
+    return Fail(invocation, InternalError("the description of the pool lacks its usage"));
   }
   if (flags.csv || flags.closed) {
     printer.PrintPage({*pool.usage});
@@ -212,32 +210,11 @@ int ShowUsage(const Invocation& invocation, const UsageFlags& flags) {
     if (!found->central.exists) {
       return RefusePool(invocation, "POOL_NOT_FOUND", name);
     }
-    const int code = PrintUsage(invocation, flags, client, found->central);
-    if (code == kDone && found->central.spec.window != client::LimitWindow::kNone) {
-      TellIfUsageIsPartial(invocation, client);
-    }
-    return code;
+    return PrintUsage(invocation, flags, client, found->central);
   });
 }
 
 }  // namespace
-
-void TellIfUsageIsPartial(const Invocation& invocation, client::Client& client) {
-  const auto status = client.GetStatus();
-  // Programs of release 0.3.0 expect no notice from kPlansLevel on.
-  if (status.ok() &&
-      status->feature_level <
-          (invocation.format == Format::kText ? core::kPeriodsLevel : core::kPlansLevel)) {
-    const std::string notice = fmt::format(
-        "{} until you run `holdfast feature-level {}{}`, which needs a release newer than 0.3.0 "
-        "and cannot be undone",
-        status->feature_level < core::kPlansLevel
-            ? "usage above the limit and the previous window are not counted"
-            : "a change of plan can move usage to other dates, or leave a long debt,",
-        core::kPeriodsLevel, SameService(invocation.connection));
-    PrintNotice(invocation.format, notice, {{"notice", notice}});
-  }
-}
 
 void AddQuotaUsageCommand(CommandLine& line) {
   auto flags = std::make_shared<UsageFlags>();

@@ -263,18 +263,13 @@ Status CheckConfirmed(const ReplaceCaOptions& options, const ClusterAccesses& ac
 
 Status CheckReplaceable(const ReplaceCaOptions& options, ClusterAccess& access) {
   for (const cluster::Machine& machine : access.machines()) {
-    const auto settings = access.client().GetSettings(machine);
-    if (!settings.ok()) {
-      return settings.error().code == ErrorCode::kUnsupported
-                 ? UnsupportedError(machine.name + " must be upgraded first")
-                 : settings.error();
-    }
+    HF_ASSIGN_OR_RETURN(const auto settings, access.client().GetSettings(machine));
     HF_ASSIGN_OR_RETURN(const auto certificates, access.client().GetCertificates(machine));
     if (!cluster::IsIssuedByHoldfast(certificates.node)) {
       return UnsupportedError("node.cert of " + machine.name +
                               " is from your own CA, so replace that yourself");
     }
-    HF_ASSIGN_OR_RETURN(const cluster::TextMap values, cluster::ParseSettings(settings->config));
+    HF_ASSIGN_OR_RETURN(const cluster::TextMap values, cluster::ParseSettings(settings.config));
     if (values.contains("global.etcd") && access.manifest().region.empty() &&
         !options.stop_after.has_value()) {
       return InvalidArgument(

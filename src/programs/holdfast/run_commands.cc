@@ -8,9 +8,7 @@
 #include "client/connect/service.h"
 #include "common/base/lock_name.h"
 #include "programs/holdfast/answers.h"
-#include "programs/holdfast/feature_level.h"
 #include "programs/holdfast/verbs.h"
-#include "service/core/runs/messages.h"
 
 namespace holdfast::cli {
 namespace {
@@ -41,15 +39,11 @@ int ListRuns(const Invocation& invocation, client::Client& client, client::RunSe
 
 int ForgetRun(const Invocation& invocation, client::Client& client,
               const ForgetRunOptions& options) {
-  LevelNotice level_notice(invocation, client, core::kCalendarLevel);
-  const Status forgotten = SendAtLevel(invocation, client, core::kCalendarLevel, [&] {
-    return client.ForgetRun(options.resource, options.key, options.reason);
-  });
+  const Status forgotten = client.ForgetRun(options.resource, options.key, options.reason);
   if (!forgotten.ok()) {
     return Fail(invocation, forgotten.error(),
                 {.request_id = {}, .look_first = "runs list", .instead = {}});
   }
-  level_notice.Print();
   Print(invocation.format,
         {{"resource", EscapedLockName(options.resource)}, {"forgotten", options.key}});
   return kDone;
@@ -76,7 +70,7 @@ void AddRunCommands(CommandLine& line) {
   auto options = std::make_shared<ForgetRunOptions>();
   line.OnService("runs forget", kRunsChapter,
                  "Delete the record of a success, so that the job is due again for that key or "
-                 "period. It needs an administrator, and feature level 7.")
+                 "period. It needs an administrator.")
       .Text("NAME", options->resource, "Name of the lock")
       .Required()
       .Text("KEY", options->key, "Key of the run, as `holdfast runs list` shows it")

@@ -196,21 +196,23 @@ std::vector<Object> ClosedPeriodFields(const client::KeyUsage& usage, const std:
                        {"period_end", period.end},
                        {"limit_milli", period.limit},
                        {"used_milli", period.used},
-                       {"adjustment_milli", period.adjustment}});
+                       {"adjustment_milli", period.adjustment},
+                       {"maybe_billed", period.maybe_billed}});
   }
   return periods;
 }
 
 std::string ClosedPeriodsTable(const std::vector<client::KeyUsage>& keys, bool with_header) {
-  constexpr const char* kLine = "{:<20}  {:<20} {:>11} {:>11} {:>11}  {}\n";
+  constexpr const char* kLine = "{:<20}  {:<20} {:>11} {:>11} {:>11}  {:<12}  {}\n";
   std::string rows = with_header ? fmt::format(kLine, "period_start", "period_end", "limit", "used",
-                                               "adjustment", "key")
+                                               "adjustment", "maybe_billed", "key")
                                  : "";
   for (const client::KeyUsage& usage : keys) {
     for (const client::WindowUsage& period : usage.closed) {
       rows += fmt::format(kLine, ShowUnixSeconds(period.start), ShowUnixSeconds(period.end),
                           ShowTokens(period.limit), ShowTokens(period.used),
-                          ShowAdjustment(period, ShowTokens), ShowKey(usage));
+                          ShowAdjustment(period, ShowTokens), period.maybe_billed ? "yes" : "-",
+                          ShowKey(usage));
     }
   }
   return rows;
@@ -224,10 +226,12 @@ std::string ClosedPeriodsCsv(const std::vector<client::KeyUsage>& keys, const st
       out.Text(PeriodId(pool, usage, period)).ExactText(usage.key);
       out.Text(ShowUnixSeconds(period.start)).Text(ShowUnixSeconds(period.end));
       out.Text(ToCsvAmount(period.limit)).Text(ToCsvAmount(period.used));
-      out.Decimal(ShowAdjustment(period, ToCsvAmount)).EndRow();
+      out.Decimal(ShowAdjustment(period, ToCsvAmount));
+      out.Text(period.maybe_billed ? "true" : "false").EndRow();
     }
   }
-  return (with_header ? "id,key,period_start,period_end,limit,used,adjustment\r\n" : "") +
+  return (with_header ? "id,key,period_start,period_end,limit,used,adjustment,maybe_billed\r\n"
+                      : "") +
          out.Take();
 }
 

@@ -118,8 +118,7 @@ void AddVerifyVerb(CommandLine& line) {
               "End the run after this many operations, which are recorded in memory, 100 to "
               "5000000 (500000)")
       .Flag("--shared,!--no-shared", options->shared,
-            "Whether to check shared locks and semaphores too. The default is to check them if the "
-            "service is at feature level 6. --shared raises a single server to that level")
+            "Whether to check shared locks and semaphores too (yes)")
       .Path("--history", options->history, "Write the clients' history to this file as JSON lines")
       .Path("--check", options->check, "Check the history in this file instead of running a load")
       .Path("--json", options->json, "Write the report to this file as JSON")
