@@ -9,8 +9,8 @@
 
 namespace holdfast::items {
 
-// The newest format that this release reads. A keyspace keeps version 1 until a table needs more
-// (see RequiredFormatVersion), so that an older release can still open it.
+// The format that this release writes. A keyspace of version 1 gets it with its next change of a
+// table.
 constexpr std::uint64_t kFormatVersion = 2;
 
 std::string FormatKey();  // This record holds the format version and the id of the next table.

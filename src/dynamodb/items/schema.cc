@@ -79,7 +79,7 @@ std::vector<KeyPart> WithoutFirst(const std::vector<KeyPart>& parts) {
   return {parts.begin() + (parts.empty() ? 0 : 1), parts.end()};
 }
 
-// The fields of format 1. A release that knows only that format rejects a record with more.
+// A record of format 1 ends after these fields.
 template <class A>
 void ArchiveTable(A& a, Table& table, std::vector<std::string>& tags,
                   std::vector<std::string>& passive_settings) {
@@ -102,13 +102,6 @@ const Index* Table::FindIndex(std::string_view index) const {
   return found == indexes.end() ? nullptr : &*found;
 }
 
-std::uint64_t RequiredFormatVersion(const Table& table) {
-  const bool has_multi_attribute_key =
-      std::any_of(table.indexes.begin(), table.indexes.end(),
-                  [](const Index& index) { return index.key.is_multi_attribute(); });
-  return has_multi_attribute_key || table.stream.has_value() ? 2 : 1;
-}
-
 std::string EncodeTable(const Table& table) {
   std::vector<std::string> tags = Flatten(table.tags);
   std::vector<std::string> passive_settings = Flatten(table.passive_settings);
@@ -116,11 +109,9 @@ std::string EncodeTable(const Table& table) {
   ArchiveWriter archive(out);
   // The writer does not modify the table.
   ArchiveTable(archive, const_cast<Table&>(table), tags, passive_settings);
-  if (RequiredFormatVersion(table) >= 2) {
-    archive(table.stream);
-    for (const Index& index : table.indexes) {
-      archive(WithoutFirst(index.key.partition), WithoutFirst(index.key.sort));
-    }
+  archive(table.stream);
+  for (const Index& index : table.indexes) {
+    archive(WithoutFirst(index.key.partition), WithoutFirst(index.key.sort));
   }
   return out.Take();
 }

@@ -31,7 +31,6 @@ struct KeySchema {
 
   // Returns whether the attribute is part of the partition key or of the sort key.
   bool Contains(std::string_view attribute) const;
-  bool is_multi_attribute() const { return partition.size() > 1 || sort.size() > 1; }
 };
 // These store only the first attribute of each key, as format 1 does. EncodeTable appends the
 // others.
@@ -106,9 +105,6 @@ struct Table {
   const Index* FindIndex(std::string_view index) const;
   bool has_enabled_stream() const { return stream.has_value() && stream->enabled; }
 };
-
-// Returns the oldest format version that can store the table.
-std::uint64_t RequiredFormatVersion(const Table& table);
 
 // Converts to and from the stored form (docs/internals/formats/items.md), which omits counts and
 // sizes.

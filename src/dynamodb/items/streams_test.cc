@@ -312,22 +312,23 @@ TEST_F(StreamsTest, RestartForgetsTheAdvances) {
   EXPECT_EQ(Described().shards.size(), 1U);
 }
 
-TEST_F(StreamsTest, OnlyTheNewFeaturesRaiseTheFormatVersion) {
-  Table indexed = TableWith("indexed");
-  indexed.indexes.push_back({.name = "one", .key = {{{"x"}}, {{"y"}}}});
-  AddTable(indexed);
+TEST_F(StreamsTest, AKeyspaceOfFormat1GetsFormat2WithItsNextChangeOfATable) {
+  AddTable(TableWith("old"));
+  EXPECT_EQ(StoredFormatVersion(), 2);
+  // Format 1 lacks the last byte, which says that the table has no stream.
+  const Table table = *store_->FindTable("old");
+  std::string definition = EncodeTable(table);
+  definition.pop_back();
+  ASSERT_TRUE(keyspace_->Write({{FormatKey(), "\1\2"}, {TableKey(table.id), definition}}).ok());
+  Reopen();
+  EXPECT_EQ(store_->FindTable("old")->key, table.key);
   EXPECT_EQ(StoredFormatVersion(), 1);
   const Index wide{.name = "two", .key = {{{"x"}}, {{"y"}, {"z"}}}};
-  ExpectOk(store_->ChangeTable({.table = "indexed", .add = wide}, kNoon));
+  ExpectOk(store_->ChangeTable({.table = "old", .add = wide}, kNoon));
   Commit();
   EXPECT_EQ(StoredFormatVersion(), 2);
   Reopen();
-  EXPECT_EQ(store_->FindTable("indexed")->FindIndex("two")->key, wide.key);
-  ASSERT_TRUE(store_->Clear().ok());
-  EXPECT_EQ(StoredFormatVersion(), 1);
-  AddStreamTable();
-  AddTable(TableWith("plain"));
-  EXPECT_EQ(StoredFormatVersion(), 2);
+  EXPECT_EQ(store_->FindTable("old")->FindIndex("two")->key, wide.key);
   ASSERT_TRUE(keyspace_->Write({{FormatKey(), "\3\1"}}).ok());
   EXPECT_EQ(Store::Open(*keyspace_).error().code, ErrorCode::kUnsupported);
   EXPECT_EQ(CheckConsistency(*keyspace_).error().code, ErrorCode::kUnsupported);

@@ -276,8 +276,8 @@ void Tables::EnableStream(Table& table, StreamView view, WallTime now, WriteSet&
 }
 
 void Tables::Replace(Table&& table, WriteSet& write_set) {
-  if (RequiredFormatVersion(table) > format_.version) {
-    format_.version = RequiredFormatVersion(table);
+  if (format_.version < kFormatVersion) {
+    format_.version = kFormatVersion;
     write_set.Put(FormatKey(), EncodeFormat(format_));
   }
   write_set.Put(TableKey(table.id), EncodeTable(table));

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "dynamodb/items/layout.h"
 #include "dynamodb/items/requests.h"
 #include "dynamodb/items/schema.h"
 #include "dynamodb/items/streams.h"
@@ -37,7 +38,7 @@ struct TableChange {
 
 // The record at FormatKey. Neither number ever decreases.
 struct Format {
-  std::uint64_t version = 1;
+  std::uint64_t version = kFormatVersion;
   std::uint32_t next_id = 1;  // for the next table or stream
 };
 // Returns nullopt for an empty keyspace. Fails with kUnsupported if a newer release wrote the data.

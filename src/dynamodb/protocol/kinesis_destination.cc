@@ -22,7 +22,7 @@ constexpr std::size_t kKinesisArnMin = 37;
 constexpr std::size_t kKinesisArnMax = 1024;
 constexpr std::string_view kPrecisionMember = "ApproximateCreationDateTimePrecision";
 
-// These are entries of Table::passive_settings, which earlier releases keep without reading them.
+// These are entries of Table::passive_settings.
 constexpr std::string_view kKinesisArn = "KinesisStreamArn";
 constexpr std::string_view kKinesisStatus = "KinesisDestinationStatus";
 constexpr std::string_view kKinesisPrecision = "KinesisPrecision";

@@ -53,8 +53,6 @@ Describe~ {"TableName":"t01"}
 Describe~ {"TableName":"s01"}
 = {"TableName":"s01","KinesisDataStreamDestinations":[]}
 )");
-  // Every release can read the first format.
-  EXPECT_EQ(items::RequiredFormatVersion(*store_->Read().FindTable("t01")), 1U);
 }
 
 TEST_F(KinesisDestination, RefusesAChangeThatItsStateDoesNotAllow) {

@@ -1,5 +1,4 @@
-// Keeps the throughput history in the table's passive settings, which older releases can also
-// store.
+// Keeps the throughput history in the table's passive settings.
 #include "dynamodb/protocol/throughput_history.h"
 
 #include <cstdint>

@@ -46,7 +46,6 @@ struct Flags {
   std::string key_file;
   bool memory = false;
   bool insecure = false;
-  bool allow_anyone = false;
   bool allow_reset = false;
   bool check = false;
   bool ignore_streams = false;
@@ -79,7 +78,6 @@ void AddFlags(cli::Verb& program, Flags& flags) {
             "Like --access-key, but read the keys from a file with one ID:SECRET per line")
       .Flag("--insecure", flags.insecure,
             "Accept requests from other machines without access keys, for example in a container")
-      .Flag("--allow-anyone", flags.allow_anyone, "Older name of --insecure")
       .Flag("--check", flags.check,
             "Check that the items, indexes, expiry times, sizes and streams in the data directory "
             "are consistent, and exit. The exit code is 65 if they are not")
@@ -134,8 +132,7 @@ Status CheckCombination(const Flags& flags, bool has_keys) {
         fmt::format("--listen {} is not valid: it takes HOST:PORT, such as 127.0.0.1:8000",
                     flags.listen));
   }
-  if (!flags.listen.empty() && !net::IsLoopback(flags.listen) && !has_keys && !flags.insecure &&
-      !flags.allow_anyone) {
+  if (!flags.listen.empty() && !net::IsLoopback(flags.listen) && !has_keys && !flags.insecure) {
     return InvalidArgument(
         "listen", "127.0.0.1:PORT",
         fmt::format("anyone who can reach {} could read and write all items: use --access-key "

@@ -87,9 +87,7 @@ TEST(Options, MistakesAreExplained) {
     ASSERT_FALSE(options.ok()) << message;
     EXPECT_THAT(options.error().message, HasSubstr(message));
   }
-  for (const char* flag : {"--insecure", "--allow-anyone"}) {
-    EXPECT_TRUE(ReadOptions({"--memory", "--listen", "0.0.0.0:8000", flag}).ok());
-  }
+  EXPECT_TRUE(ReadOptions({"--memory", "--listen", "0.0.0.0:8000", "--insecure"}).ok());
 }
 
 }  // namespace
