@@ -18,14 +18,6 @@ std::string WithDashes(std::string key) {
 void SettingFlags::Add(Verb& verb, const settings::Setting& setting) {
   const std::string name = WithDashes(setting.key);
   AddFlag(verb, setting, name, "--" + name, setting.help);
-  if (!setting.older_key.empty()) {
-    // A help text ends with the default in parentheses, which holds for both names.
-    const std::size_t default_at = setting.help.rfind(" (");
-    const std::string older = WithDashes(setting.older_key);
-    AddFlag(
-        verb, setting, older, "--" + older,
-        "Older name of --" + name + setting.help.substr(std::min(default_at, setting.help.size())));
-  }
 }
 
 void SettingFlags::Add(Verb& verb, const settings::Setting& setting, const std::string& flag,

@@ -17,7 +17,7 @@ namespace holdfast::cli {
 class SettingFlags {
  public:
   // Adds the flag that is named after the key, with the help of the table: `tls.client_ca` gives
-  // `--tls-client-ca`. An older key gets a flag as well.
+  // `--tls-client-ca`.
   void Add(Verb& verb, const settings::Setting& setting);
   // Adds a flag with a name and a help text of its own.
   void Add(Verb& verb, const settings::Setting& setting, const std::string& flag,

@@ -161,17 +161,9 @@ SettingsTable& SettingsTable::Choice(const char* key, std::string& out,
   return *this;
 }
 
-SettingsTable& SettingsTable::OlderKey(const char* key) {
-  HF_CHECK(!settings_.empty() && Find(key) == nullptr,
-           "an older key follows its setting, and is new");
-  settings_.back().older_key = key;
-  return *this;
-}
-
 const Setting* SettingsTable::Find(std::string_view key) const {
   const auto found = std::find_if(settings_.begin(), settings_.end(), [&](const Setting& setting) {
-    return IsSameKey(setting.key, key) ||
-           (!setting.older_key.empty() && IsSameKey(setting.older_key, key));
+    return IsSameKey(setting.key, key);
   });
   return found == settings_.end() ? nullptr : &*found;
 }
@@ -181,9 +173,6 @@ Status SettingsTable::Set(std::string_view key, const std::string& text) const {
   if (setting == nullptr) {
     std::vector<std::string> keys;
     for (const Setting& known : settings_) {
-      if (!known.older_key.empty()) {
-        keys.push_back(known.older_key);
-      }
       keys.push_back(known.key);
     }
     return InvalidArgument(std::string(key), "a known option",

@@ -20,8 +20,7 @@ struct Setting {
   // A setting of the kind kList can be given several times, and keeps each value.
   enum class Kind { kBoolean, kTime, kList, kOther };
 
-  std::string key;        // "tls.client_ca" is `client_ca` below `[tls]` in a file.
-  std::string older_key;  // A released spelling that still works, or empty.
+  std::string key;  // "tls.client_ca" is `client_ca` below `[tls]` in a file.
   std::string help;
   std::string range;  // The allowed values in words, or empty if any text is allowed.
   Kind kind = Kind::kOther;
@@ -53,8 +52,6 @@ class SettingsTable {
   // message.
   SettingsTable& Custom(const char* key, std::string range,
                         std::function<Status(const std::string&)> parse, const char* help);
-  // Lets the setting that was added last be given under its released key as well.
-  SettingsTable& OlderKey(const char* key);
 
   // Sets one value. Keys match in any case, and '.', '-' and '_' are equivalent in them. An unknown
   // key or a bad value gives kInvalidArgument, with the key as the field.

@@ -10,7 +10,6 @@ class SettingsTableTest : public testing::Test {
   SettingsTableTest() {
     table_.Boolean("insecure", insecure_, "Lets everybody in.")
         .Time("retry_timeout", timeout_, Millis(1), Seconds(60), "How long to retry.")
-        .OlderKey("patience")
         .Choice("store", store_, {"embedded", "dynamodb"}, "Where orders are.")
         .Count("http.max_connections", connections_, 1, 10, "Open at once.")
         .Bytes("http.body_bytes", bytes_, 1024, 4096, "The longest body.")
@@ -29,7 +28,7 @@ class SettingsTableTest : public testing::Test {
 TEST_F(SettingsTableTest, KeysMatchAsTheyAreWrittenInFilesAndFlags) {
   EXPECT_TRUE(table_.Set("http-max-connections", "10").ok());
   EXPECT_TRUE(table_.Set("TLS_CERT", "a.pem").ok());
-  EXPECT_TRUE(table_.Set("patience", "1m").ok());
+  EXPECT_TRUE(table_.Set("retry-timeout", "1m").ok());
   EXPECT_TRUE(table_.Set("store", "DynamoDB").ok());
   EXPECT_EQ(connections_, 10U);
   EXPECT_EQ(cert_, "a.pem");

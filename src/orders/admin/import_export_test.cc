@@ -73,7 +73,7 @@ class Import : public ScriptedService {
 
   const StockFile file = *ParseStockFile("sku,qty,currency\na/1,1,EUR\nb,2,EUR\nc,3,EUR\n", {});
   StockImport import{file, sender, 2};
-  std::map<std::string, std::string> documents{{"/v1/status", R"({"format":2})"}};
+  std::map<std::string, std::string> documents;
   std::function<AdminResponse(const AdminRequest&)> on_post = [](const AdminRequest& /*any*/) {
     return Reply(201);
   };
@@ -94,12 +94,6 @@ TEST_F(Import, ARowThatWouldBeRefusedPreventsANewImport) {
   documents["/v1/items/c"] = kFiveReserved;
   ASSERT_TRUE(Finish(import.Check()).ok());
   EXPECT_TRUE(import.rows()[2].problem.starts_with("3 of \"c\" counted, but 5 are reserved: "));
-  EXPECT_FALSE(import.MayApply());
-}
-
-TEST_F(Import, CountsNeedUpgradedTables) {
-  documents["/v1/status"] = "{}";
-  EXPECT_NE(Finish(import.Check()).error().message.find("setup --upgrade"), std::string::npos);
   EXPECT_FALSE(import.MayApply());
 }
 
@@ -165,15 +159,13 @@ TEST_F(Import, TheKeysOfABatchNeverFollowOneThatWasRefused) {
   EXPECT_EQ(second.Count(RowProgress::kRefused), 2U);
 }
 
-TEST_F(Import, TablesOfFormat1RecordTheFileOfABatchInTheNote) {
-  documents["/v1/status"] = "{}";
+TEST_F(Import, ABatchThatWasBegunInFormat1HasItsFileInTheNote) {
   const StockFileOptions options{.add = true, .batch = "PO-7"};
   const StockFile begun = *ParseStockFile("sku,qty\na,5\nb,2\n", options);
   StockImport first(begun, sender, 1);
   ASSERT_TRUE(Finish(first.Check()).ok());
   ASSERT_TRUE(Finish(first.Apply()).ok());
   const std::string fields = R"("quantity":5,"note":"import )" + begun.id + "\"";
-  EXPECT_EQ(posts.at(0).json, "{" + fields + "}");
   documents["/v1/operations?idempotency_key=" + posts[0].idempotency_key] =
       R"({"state":"PENDING","request":{"kind":"receive","item":"a",)" + fields + "}}";
   StockImport resumed(begun, sender, 1);
@@ -322,7 +314,7 @@ class Export : public ScriptedService {
   Export() {
     respond = [this](const AdminRequest& request) {
       if (!has_index && request.target.find("sort=") != std::string::npos) {
-        return AdminResponse{400, InvalidArgument("sort", "", "run `setup --upgrade`")};
+        return AdminResponse{400, InvalidArgument("sort", "", "run `setup`")};
       }
       return Reply(200, request.target.ends_with("&page=p2") ? kLastPage : kSalePage);
     };
@@ -360,9 +352,9 @@ TEST_F(Export, OneItemComesWithoutTheRestOfItsOrders) {
   EXPECT_NE(pieces[0].find(",stock,b,"), std::string::npos);
 }
 
-TEST_F(Export, ScansReleasedTablesUnlessATimeIsGiven) {
+TEST_F(Export, ScansAStoreWithoutListsUnlessATimeIsGiven) {
   has_index = false;
-  EXPECT_EQ(RunExport({.since = "2026-03-01"}).error().message, "run `setup --upgrade`");
+  EXPECT_EQ(RunExport({.since = "2026-03-01"}).error().message, "run `setup`");
   EXPECT_TRUE(pieces.empty());
   const Result<ExportSummary> summary = RunExport({});
   EXPECT_FALSE(summary->sorted);

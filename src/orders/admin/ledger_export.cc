@@ -154,7 +154,7 @@ Task<Result<ExportSummary>> ExportLedger(RetryingSender& sender, ExportOptions o
   ExportSummary summary;
   std::string next;
   Result<ExportedPage> page = co_await ReadLedgerPage(sender, options, true, next);
-  // Tables of format 1 have no index by time, but they can be scanned.
+  // An export does not upgrade a store. One of format 1 has no list by time, but can be scanned.
   if (!page.ok() && page.error().code == ErrorCode::kInvalidArgument && options.since.empty() &&
       options.until.empty()) {
     summary.sorted = false;

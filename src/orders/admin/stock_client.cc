@@ -23,12 +23,6 @@ constexpr std::string_view kContinuedFilePrefix = "import-";
 // FindCallerOfKey() reads this many entries, so that its cost does not grow with the ledger.
 constexpr std::size_t kRecentEntriesMax = 600;
 
-// Release 98848d7 does not report the format of its tables.
-struct TableFormat {
-  std::int64_t format = 1;
-  static void Fields(auto& self, auto& io) { io.Maybe("format", self.format); }
-};
-
 struct ItemDocument {
   ItemStock stock;
   std::int64_t returned = 0;
@@ -212,15 +206,6 @@ void StockClient::Stop(Error why) {
   sender_.StopRetrying();
 }
 
-Task<Result<std::int64_t>> StockClient::ReadFormat() {
-  const std::string path = "/v1/status";
-  const auto service = co_await ReadIfFound<TableFormat>(sender_, path);
-  if (!service.ok()) {
-    co_return service.error();
-  }
-  co_return service->value_or(TableFormat()).format;
-}
-
 Task<Result<std::optional<ItemStock>>> StockClient::ReadItem(std::string sku) {
   const std::string path = "/v1/items/" + fetch::PercentEncode(sku);
   const auto item = co_await ReadIfFound<ItemDocument>(sender_, path);
@@ -291,8 +276,9 @@ Task<Result<std::string>> StockClient::FindCallerOfKey(std::string sku, std::str
     return caller.empty() && ++entries < kRecentEntriesMax;
   };
   const Status read = co_await ReadLedger(sender_, sku, WallTime(), find);
-  // A damaged entry must not prevent a delivery.
-  if (!read.ok() && read.error().code != ErrorCode::kCorrupt) {
+  // A damaged entry must not prevent a delivery. Neither must the missing lists of a store that is
+  // not upgraded yet prevent a dry run.
+  if (!read.ok() && read.error().code != ErrorCode::kCorrupt && read.error().field != "query") {
     co_return read.error();
   }
   co_return caller;

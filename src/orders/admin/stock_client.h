@@ -18,8 +18,8 @@ namespace holdfast::orders {
 inline constexpr const char* kFileQuantityKey = "file_quantity";
 // A count keeps its time `as_of` under this key.
 inline constexpr const char* kAsOfKey = "as_of";
-// The operation of a named batch keeps the digest of its file under this key. Tables of format 1
-// have no metadata, so there the digest follows the prefix in a note that would be empty.
+// The operation of a named batch keeps the digest of its file under this key. One that was stored
+// in format 1 has no metadata, and may have the digest in its note, after the prefix.
 inline constexpr const char* kFileIdKey = "import";
 inline constexpr std::string_view kFileIdNotePrefix = "import ";
 
@@ -38,12 +38,11 @@ class StockClient {
   const Status& status() const { return status_; }
   Task<AdminResponse> Send(AdminRequest request) { return sender_.Send(std::move(request)); }
 
-  Task<Result<std::int64_t>> ReadFormat();
   // These return nothing if there is no such record.
   Task<Result<std::optional<ItemStock>>> ReadItem(std::string sku);
   Task<Result<std::optional<Booking>>> ReadBooking(std::string key);
   // Returns what has happened to the item from the time `since` on, and after the operation `after`
-  // if that is given. This and the next call need tables of format 2.
+  // if that is given.
   Task<Result<LaterEntries>> ReadLaterEntries(std::string sku, WallTime since,
                                               std::string after = "");
   // Returns who has used the idempotency key in one of the item's recent entries, or an empty text.

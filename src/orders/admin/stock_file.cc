@@ -94,7 +94,6 @@ Status ReadStockRows(StockTable& source, StockFile& file) {
     if (!is_new) {
       HF_RETURN_IF_ERROR(CheckRepeatedSku(file.rows[first->second], row, file.options.add));
     }
-    file.needs_format_2 = file.needs_format_2 || !row.reference.empty();
     file.rows.push_back(std::move(row));
     return {};
   };
@@ -147,17 +146,18 @@ void CheckRowWidths(std::string_view text, csv::Table table, StockFile& file) {
   }
 }
 
-// These rows may put a draft on sale. A file that release 0.2.0 read alike is still imported.
+// These rows may put a draft on sale.
 void ReportDoubtfulRows(StockFile& file) {
-  std::vector<std::string>& messages = file.needs_as_of ? file.problems : file.warnings;
   if (!file.uneven_lines.empty()) {
-    messages.push_back(DescribeLines(file.uneven_lines) +
-                       ": the row has more or fewer cells than the header, so its values may be in "
-                       "the wrong columns: correct it, or export the file again");
+    file.problems.push_back(
+        DescribeLines(file.uneven_lines) +
+        ": the row has more or fewer cells than the header, so its values may be in "
+        "the wrong columns: correct it, or export the file again");
   } else if (!file.orphan_lines.empty()) {
-    messages.push_back(DescribeLines(file.orphan_lines) +
-                       ": no row has the status of this variant's product, which may be a draft: "
-                       "add the product's first row, or pass --include-unpublished");
+    file.problems.push_back(
+        DescribeLines(file.orphan_lines) +
+        ": no row has the status of this variant's product, which may be a draft: "
+        "add the product's first row, or pass --include-unpublished");
   }
 }
 
@@ -171,7 +171,6 @@ Result<StockFile> ReadInLayout(std::string_view text, StockLayout layout,
   StockFile file;
   file.options = options;
   file.layout = layout;
-  file.needs_format_2 = !options.add;
   if (layout == StockLayout::kPlain) {
     file.ignored_columns = source->table.GetIgnoredNames();
   }
@@ -188,7 +187,6 @@ Result<StockFile> ReadInLayout(std::string_view text, StockLayout layout,
 void AddReleasedKeys(std::string_view text, StockFile& file) {
   const Result<StockFile> released = ReadInLayout(text, StockLayout::kPlain, file.options);
   const bool imported = released.ok() && released->problems.empty();
-  file.needs_as_of = !imported || released->id != file.id;
   std::size_t same = 0;
   for (std::size_t i = 0; imported && i < released->rows.size() && same < file.rows.size(); ++i) {
     if (released->rows[i].line == file.rows[same].line) {

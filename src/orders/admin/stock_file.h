@@ -108,11 +108,6 @@ struct StockFile {
   // The currencies of these options are in upper case.
   StockFileOptions options;
   StockLayout layout = StockLayout::kPlain;
-  // Whether the rows are counts or have references, which tables of format 1 cannot store.
-  bool needs_format_2 = false;
-  // Whether a count of an item with sales needs the option `as_of`. That is so for the export of a
-  // shop, unless release 0.2.0 imported the same values from it.
-  bool needs_as_of = false;
   // A digest of the values of all rows, which the key of each row contains.
   std::string id;
   // The valid rows, in the order of the file.

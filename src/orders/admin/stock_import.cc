@@ -15,7 +15,6 @@
 #include "common/fetch/fetch.h"
 #include "orders/admin/stock_cells.h"
 #include "orders/core/json.h"
-#include "orders/core/seal.h"
 
 namespace holdfast::orders {
 namespace {
@@ -31,8 +30,7 @@ bool IsAboutRow(const AdminResponse& response) {
           (field == "sku" || field == "currency" || field == "shards" || field == "quantity"));
 }
 
-AdminRequest MakeRowRequest(const StockFile& file, StockRow row, const RowProgress& progress,
-                            bool has_metadata) {
+AdminRequest MakeRowRequest(const StockFile& file, StockRow row, const RowProgress& progress) {
   const bool add = file.options.add;
   Metadata metadata;
   if (!add && progress.quantity != row.quantity) {
@@ -41,10 +39,8 @@ AdminRequest MakeRowRequest(const StockFile& file, StockRow row, const RowProgre
   if (file.options.has_time()) {
     metadata[kAsOfKey] = TimeText(*file.options.as_of);
   }
-  if (!file.options.batch.empty() && has_metadata) {
+  if (!file.options.batch.empty()) {
     metadata[kFileIdKey] = file.id;
-  } else if (!file.options.batch.empty() && row.note.empty()) {
-    row.note = std::string(kFileIdNotePrefix) + file.id;
   }
   const bool takes_back = progress.quantity < 0;
   row.quantity = progress.quantity;
@@ -85,15 +81,6 @@ StockImport::StockImport(const StockFile& file, RetryingSender& sender, std::siz
 }
 
 Task<Status> StockImport::Check() {
-  if (file_.needs_format_2 || !file_.options.batch.empty()) {
-    const Result<std::int64_t> format = co_await client_.ReadFormat();
-    HF_CO_RETURN_IF_ERROR(format);
-    has_format_2_ = *format >= 2;
-    if (file_.needs_format_2 && !has_format_2_) {
-      co_return NeedsUpgrade(
-          "file", file_.options.add ? "the column reference" : "an import without --add");
-    }
-  }
   const StockClient::Step read_row = [this](std::size_t row) { return ReadRow(row); };
   Status status = co_await client_.ForEach(rows_.size(), read_row);
   HF_CO_RETURN_IF_ERROR(status);
@@ -102,7 +89,7 @@ Task<Status> StockImport::Check() {
   }
   status = co_await ForEachItem(&StockImport::ReadItem);
   HF_CO_RETURN_IF_ERROR(status);
-  if (file_.options.correct && has_format_2_ && delivered_at_ < kEndOfTime) {
+  if (file_.options.correct && delivered_at_ < kEndOfTime) {
     status = co_await ForEachItem(&StockImport::ReadSinceDelivery);
     HF_CO_RETURN_IF_ERROR(status);
   }
@@ -246,7 +233,7 @@ Task<Status> StockImport::ReadItem(const std::string& sku, ItemHistory& item) {
   reads_ += item.rows.size();
   HF_CO_RETURN_IF_ERROR(status);
   // Keys belong to a caller, so only the ledger shows another caller's use of the name.
-  if (options.add && keys_ == KeyKind::kOfBatch && has_format_2_ && item.stock.has_value() &&
+  if (options.add && keys_ == KeyKind::kOfBatch && item.stock.has_value() &&
       item.bookings.empty() && item.rows.front() < kOtherCallerRowsMax) {
     const auto caller = co_await client_.FindCallerOfKey(sku, MakeBatchKey(options, sku, 1));
     HF_CO_RETURN_IF_ERROR(caller);
@@ -399,7 +386,7 @@ Task<Status> StockImport::SendRow(const StockRow& row, ItemHistory& item, RowPro
     }
     SetCountedUnits(file_, item, progress);
   }
-  AdminRequest request = MakeRowRequest(file_, row, progress, has_format_2_);
+  AdminRequest request = MakeRowRequest(file_, row, progress);
   const AdminResponse response = co_await client_.Send(std::move(request));
   if (response.body.ok()) {
     progress.state = RowProgress::kImported;

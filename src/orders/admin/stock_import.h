@@ -64,8 +64,6 @@ class StockImport {
   std::size_t reads_ = 0;
   // Whether an earlier run has sent a row under the keys of this file, and it has not failed.
   bool resumed_ = false;
-  // Tables of format 1 have no counts, no metadata and no ledger by item.
-  bool has_format_2_ = false;
   // The time of the first booking of the delivery that is corrected.
   WallTime delivered_at_ = kEndOfTime;
   std::vector<std::string> warnings_;

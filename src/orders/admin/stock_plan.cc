@@ -151,8 +151,8 @@ void ItemPlanner::PlanCount() {
       AdoptBooking(*last, progress);
     } else if (FindBooking(State::kPending) != nullptr) {
       RefuseRow(progress, "an earlier count of this batch is still pending: try again later");
-    } else if (file_.needs_as_of && !file_.options.as_of.has_value() && stock.sold > 0 &&
-               from.quantity > 0) {
+    } else if (file_.layout != StockLayout::kPlain && !file_.options.as_of.has_value() &&
+               stock.sold > 0 && from.quantity > 0) {
       RefuseRow(progress,
                 fmt::format("{} of {} were sold here, and the export may still include them",
                             stock.sold, Quoted(progress.sku)),

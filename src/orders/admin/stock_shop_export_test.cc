@@ -85,15 +85,13 @@ TEST(ShopExport, RefusesRowsThatASpreadsheetHasWrappedIntoOneCell) {
   EXPECT_TRUE(Summarize(R"("ID,SKU,""In stock?"",Stock")").starts_with("line 1: the whole row"));
 }
 
-TEST(ShopExport, RefusesShortAndShiftedRowsUnlessTheReleaseReadThemAlike) {
+TEST(ShopExport, RefusesShortAndShiftedRows) {
   for (const char* row : {"t,t1,1,true\n", "t\n", "t,t1,1,1,true,,\n"}) {
     EXPECT_TRUE(Summarize(std::string("Title\n") + kProducts + "\nu,u,2,true,\n" + row)
                     .starts_with("line 5: the row has more or fewer cells"))
         << row;
   }
-  const std::string released = "item,on hand,committed\na,10\n";
-  EXPECT_EQ(Summarize(released), "a=10");
-  EXPECT_EQ(ParseStockFile(released, {})->warnings.size(), 1U);
+  EXPECT_TRUE(Summarize("item,on hand,committed\na,10\n").starts_with("line 2: the row has more"));
 }
 
 TEST(ShopExport, RefusesAVariantWhoseProductIsMissing) {
@@ -184,8 +182,6 @@ TEST(ShopExport, KeepsTheKeysOfWhatTheReleaseReadAsAPlainFile) {
   const Result<StockFile> plain = ParseStockFile("sku,quantity\na,10\n'7,1\n", {});
   EXPECT_EQ(file->rows[0].released_key, plain->rows[0].released_key);
   EXPECT_EQ(file->rows[1].released_key, plain->rows[1].released_key);
-  EXPECT_TRUE(file->needs_as_of);
-  EXPECT_FALSE(ParseStockFile(std::string(kWoo) + "1,simple,a,1,1,5,\n", {})->needs_as_of);
 }
 
 }  // namespace

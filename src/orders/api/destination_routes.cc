@@ -48,14 +48,11 @@ Task<Result<std::string>> SelectDestination(StoreClient& store, const Settings& 
   if (!stored.ok()) {
     co_return stored.error();
   }
-  const bool has_records = !stored->registered.empty();
+  const bool has_records = !stored->registered.empty() || settings.destinations.size() > 1;
   const Status known = CheckDestinationKnown(
       has_records ? stored->registered : stored->Names(settings.destinations), name);
   if (!known.ok()) {
     co_return known.error();
-  }
-  if (!has_records && settings.destinations.size() > 1) {
-    co_return NeedsUpgrade("destination", "sending to one of several destinations", 3);
   }
   co_return stored->registered.size() > 1 ? name : std::string();
 }

@@ -69,7 +69,7 @@ std::optional<std::string> ParseStructuredString(std::string_view text) {
   return value;
 }
 
-// Returns the key as release 98848d7 read it, which only removed the outermost quotes.
+// Returns the key as tables of format 1 stored it: only the outermost quotes are removed.
 std::string Unquote(std::string_view text) {
   if (text.size() < 2 || text.front() != '"' || text.back() != '"') {
     return std::string(text);

@@ -83,7 +83,7 @@ Result<WallTime> ParseTime(const std::string& field, std::string_view text);
 
 struct ParsedKey {
   std::string key;
-  std::string released;  // The key as release 98848d7 read it, if that differs.
+  std::string released;  // The key as tables of format 1 stored it, if that differs.
 };
 // Parses an idempotency key, which is bare or quoted as an HTTP structured field.
 Result<ParsedKey> ParseKey(const std::string& field, std::string_view text);

@@ -49,10 +49,6 @@ TEST(OrderInput, ARefundFieldThatAsksForNothingIsNotStored) {
   const Request request =
       ParseRequest(Kind::kCancel, "17", R"({"restocking_fee":0,"share_discount":false})").value();
   EXPECT_EQ(ToJson(request), R"({"kind":"cancel","order":"17"})");
-  EXPECT_FALSE(request.needs_format_3());
-  for (const char* body : {R"({"restocking_fee":1})", R"({"share_discount":true})"}) {
-    EXPECT_TRUE(ParseRequest(Kind::kCancel, "17", body).value().needs_format_3()) << body;
-  }
 }
 
 TEST(OrderInput, ABodyIsAJsonObjectInUtf8) {

@@ -31,9 +31,8 @@ DestinationBacklog::State GetDestinationState(const Destinations& stored,
   if (std::find(configured.begin(), configured.end(), name) == configured.end()) {
     return DestinationBacklog::State::kUnconfigured;
   }
-  return stored.registered.empty() || stored.registered.contains(name)
-             ? DestinationBacklog::State::kActive
-             : DestinationBacklog::State::kUnregistered;
+  return stored.Serves(name, configured) ? DestinationBacklog::State::kActive
+                                         : DestinationBacklog::State::kUnregistered;
 }
 
 }  // namespace

@@ -7,37 +7,15 @@
 #include "orders/core/json.h"
 
 namespace holdfast::orders {
-namespace {
 
-// Returns the limits that suit all of `destinations`.
-DeliveryLimits CombineLimits(const std::vector<Destination>& destinations) {
-  HF_CHECK(!destinations.empty(), "a channel has a destination");
-  DeliveryLimits limits = destinations.front().limits;
-  for (const Destination& destination : destinations) {
-    limits.timeout = std::min(limits.timeout, destination.limits.timeout);
-    limits.concurrency = std::min(limits.concurrency, destination.limits.concurrency);
-  }
-  return limits;
-}
-
-}  // namespace
-
-Channel::Channel(std::vector<Destination> destinations, Duration first_pause,
-                 DestinationRegistry& registry, Environment& env, Metrics& metrics)
-    : destinations_(std::move(destinations)),
-      window_(CombineLimits(destinations_), first_pause),
+Channel::Channel(Destination destination, Duration first_pause, DestinationRegistry& registry,
+                 Environment& env, Metrics& metrics)
+    : destination_(std::move(destination)),
+      window_(destination_.limits, first_pause),
       registry_(registry),
       env_(env),
       metrics_(metrics) {
-  for (const Destination& destination : destinations_) {
-    name_ += (name_.empty() ? "" : ",") + destination.name;
-    metrics_.deliveries.try_emplace(destination.name);
-  }
-}
-
-bool Channel::IsStopped() const {
-  return std::any_of(destinations_.begin(), destinations_.end(),
-                     [&](const Destination& one) { return registry_.IsStopped(one.name); });
+  metrics_.deliveries.try_emplace(name());
 }
 
 Task<Channel::Ticket> Channel::Enter() {
@@ -48,14 +26,13 @@ Task<Channel::Ticket> Channel::Enter() {
 
 Task<Delivery> Channel::Send(Ticket ticket, const OutgoingEvent& event, bool failed_before) {
   const BootTime started = env_.MonotonicNow();
-  // In lockstep, the destinations behind one that fails are spared the duplicates of its retries.
-  Delivery delivery;
-  for (const Destination& destination : destinations_) {
-    delivery = co_await SendTo(destination, event);
-    if (delivery.code != Delivery::Code::kAcknowledged) {
-      delivery.text.insert(0, destinations_.size() > 1 ? destination.name + ": " : "");
-      break;
-    }
+  Delivery delivery = co_await destination_.sink->Deliver(event);
+  ++metrics_.events[NameOf(delivery.code)];
+  ++metrics_.deliveries[name()][static_cast<std::size_t>(delivery.code)];
+  if (delivery.code == Delivery::Code::kAcknowledged) {
+    metrics_.delivery.Record(std::max(env_.NowMillis() - event.committed, Duration(0)));
+  } else if (delivery.gone) {
+    co_await registry_.Stop(name(), delivery.text);
   }
   const BootTime now = env_.MonotonicNow();
   window_.Finish(ticket, delivery,
@@ -67,23 +44,6 @@ Task<Delivery> Channel::Send(Ticket ticket, const OutgoingEvent& event, bool fai
 void Channel::Cancel() {
   window_.Cancel();
   Admit();
-}
-
-void Channel::EndPause() {
-  window_.EndPause();
-  Admit();
-}
-
-Task<Delivery> Channel::SendTo(const Destination& destination, const OutgoingEvent& event) {
-  Delivery delivery = co_await destination.sink->Deliver(event);
-  ++metrics_.events[NameOf(delivery.code)];
-  ++metrics_.deliveries[destination.name][static_cast<std::size_t>(delivery.code)];
-  if (delivery.code == Delivery::Code::kAcknowledged) {
-    metrics_.delivery.Record(std::max(env_.NowMillis() - event.committed, Duration(0)));
-  } else if (delivery.gone) {
-    co_await registry_.Stop(destination.name, delivery.text);
-  }
-  co_return delivery;
 }
 
 void Channel::Admit() {

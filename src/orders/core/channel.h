@@ -3,7 +3,6 @@
 
 #include <deque>
 #include <string>
-#include <vector>
 
 #include "orders/core/delivery_window.h"
 #include "orders/core/destination_registry.h"
@@ -19,19 +18,16 @@ struct Destination {
   Sink* sink = nullptr;
 };
 
-// A channel has one destination, or several that move in lockstep because the tables do not allow
-// delivery records. An event then counts as acknowledged only if all of them acknowledge it.
 class Channel {
  public:
   using Ticket = DeliveryWindow::Ticket;
 
   // `first_pause` is as for DeliveryWindow. The other references must outlive this object.
-  Channel(std::vector<Destination> destinations, Duration first_pause,
-          DestinationRegistry& registry, Environment& env, Metrics& metrics);
+  Channel(Destination destination, Duration first_pause, DestinationRegistry& registry,
+          Environment& env, Metrics& metrics);
 
-  // Returns the name of the destination, or those of all with commas between them.
-  const std::string& name() const { return name_; }
-  bool IsStopped() const;
+  const std::string& name() const { return destination_.name; }
+  bool IsStopped() const { return registry_.IsStopped(name()); }
 
   // Waits for a place in the delivery window, in the order of arrival. The ticket must be passed to
   // Send(), or released with Cancel().
@@ -39,16 +35,12 @@ class Channel {
   // Makes one attempt to deliver an event. `failed_before` says that it is not the first.
   Task<Delivery> Send(Ticket ticket, const OutgoingEvent& event, bool failed_before);
   void Cancel();
-  // Admits the waiting tasks although the destination has asked for a pause.
-  void EndPause();
 
  private:
-  Task<Delivery> SendTo(const Destination& destination, const OutgoingEvent& event);
   void Admit();
   Task<> AdmitAfter(Duration pause);
 
-  const std::vector<Destination> destinations_;
-  std::string name_;
+  const Destination destination_;
   DeliveryWindow window_;
   DestinationRegistry& registry_;
   Environment& env_;

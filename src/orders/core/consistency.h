@@ -56,7 +56,6 @@ struct ConsistencyReport {
   // These are what a recovery must know about the records. They are not part of the JSON.
   std::int64_t highest_epoch = 0;
   std::int64_t lanes = 0;
-  bool needs_format_3 = false;
   // Recover() sets this to the number of operations that await a decision (rule O20).
   std::int64_t restored = 0;
   std::vector<ItemTotals> items;

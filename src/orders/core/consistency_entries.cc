@@ -80,7 +80,6 @@ void TraceRecord(Table table, const Record& record, EntryTraces& traces,
   if (const std::string name = table == Table::kEvents ? DestinationOf(key.id) : "";
       IsDestinationName(name)) {
     ++traces.deliveries[name];
-    report.needs_format_3 = true;
     const std::string& lane = GetText(record, kLane);
     return CountLane(lane.substr(std::min(lane.size(), DeliveryPrefix(name).size())), report);
   }
@@ -226,8 +225,7 @@ class EntryComparison {
                        .state = State::kCommitted,
                        .ended = entry.at,
                        .ended_by = "repair",
-                       .entry = text},
-                      seal_);
+                       .entry = text});
     }
     return std::nullopt;
   }

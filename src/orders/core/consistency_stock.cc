@@ -50,7 +50,6 @@ void SumEntry(const ListedEntry& listed, Sums& sums, LedgerCheckpoint* next,
   }
   const LedgerEntry& entry = *listed.entry;
   report.highest_epoch = std::max(report.highest_epoch, entry.epoch);
-  report.needs_format_3 = report.needs_format_3 || GetEventVersion(entry) == 3;
   for (const StockChange& change : entry.changes) {
     Readings& readings = sums.shards[{change.item, change.shard}];
     AddChange(entry, change, readings.ledger, readings.defined);

@@ -38,7 +38,6 @@ class DeliveryWindow {
   void Finish(Ticket ticket, const Delivery& delivery, const Context& context);
   // Releases a place that was not used for a delivery.
   void Cancel();
-  void EndPause() { paused_until_ = {}; }
 
   std::int64_t limit() const { return limit_; }
   BootTime paused_until() const { return paused_until_; }

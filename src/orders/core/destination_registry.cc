@@ -4,34 +4,20 @@
 #include <algorithm>
 
 #include "common/base/log.h"
-#include "common/base/planted.h"
 #include "orders/core/json.h"
 
 namespace holdfast::orders {
 
 Task<Status> DestinationRegistry::Refresh() {
   // Registering only once lets an operator drop a destination that an outdated service still has.
-  if (!has_registered_ && !Planted(Bug::kDestinationWaitsForOthers)) {
-    Result<Destinations> registered = co_await RegisterDestinations(store_, own_);
-    if (registered.ok()) {
-      has_registered_ = true;
-      Adopt(std::move(*registered));
-      co_return Status();
-    }
-    if (registered.error().code != ErrorCode::kInvalidArgument) {
-      co_return registered.error();
-    }
-    if (!std::exchange(has_warned_of_lockstep_, true)) {
-      log::Warning(
-          "events go to all destinations in lockstep, so one that is down delays the others why={}",
-          Quoted(registered.error().message));
-    }
-  }
   RetryContext retry(store_);
-  Result<Destinations> stored = co_await ReadDestinations(retry);
+  const Task<Result<Destinations>> read =
+      has_registered_ ? ReadDestinations(retry) : RegisterDestinations(store_, own_);
+  Result<Destinations> stored = co_await read;
   if (!stored.ok()) {
     co_return stored.error();
   }
+  has_registered_ = true;
   Adopt(std::move(*stored));
   co_return Status();
 }
@@ -71,7 +57,7 @@ void DestinationRegistry::Adopt(Destinations destinations) {
           "a destination is stopped, and its events wait for `holdfast-orders resume-destination` "
           "destination={}",
           name);
-    } else if (!known_.registered.empty() && !known_.registered.contains(name)) {
+    } else if (!known_.Serves(name, own_)) {
       log::Warning(
           "a destination is not registered, and gets no events until a service starts with it "
           "destination={}",

@@ -37,7 +37,6 @@ class DestinationRegistry {
   Destinations known_;
   std::set<std::string> stopping_;  // The names for which Stop() is running.
   bool has_registered_ = false;
-  bool has_warned_of_lockstep_ = false;
 };
 
 }  // namespace holdfast::orders

@@ -14,7 +14,6 @@
 #include "orders/core/json.h"
 #include "orders/core/records.h"
 #include "orders/core/recovery.h"
-#include "orders/core/seal_access.h"
 
 namespace holdfast::orders {
 namespace {
@@ -143,11 +142,6 @@ Task<Result<Destinations>> RegisterDestinations(StoreClient& store,
     if (!stored.ok() || stored->registered.empty()) {
       co_return stored;
     }
-  }
-  const Status allowed =
-      co_await RequireFormat3(store, "events", "a position for each destination");
-  if (!allowed.ok()) {
-    co_return allowed.error();
   }
   const DestinationsChange add = [&](Destinations& destinations) {
     destinations.registered.insert(names.begin(), names.end());

@@ -38,6 +38,11 @@ struct Destinations {
 
   // Returns all names in the record, together with the `configured` ones.
   std::set<std::string> Names(const std::vector<std::string>& configured) const;
+  // Returns whether a service with the `configured` destinations has events for `name`, which is
+  // one of them. A single destination needs no registration.
+  bool Serves(const std::string& name, const std::vector<std::string>& configured) const {
+    return registered.empty() ? configured.size() == 1 : registered.contains(name);
+  }
 };
 
 Key DestinationsKey();
@@ -49,8 +54,7 @@ Task<Result<Destinations>> ReadDestinations(RetryContext& retry);
 // result.
 using DestinationsChange = std::function<void(Destinations&)>;
 Task<Result<Destinations>> ChangeDestinations(StoreClient& store, const DestinationsChange& change);
-// Registers the destinations of a service, unless it has one and the store has none. Returns the
-// error of NeedsUpgrade() if the tables do not allow delivery records.
+// Registers the destinations of a service, unless it has one and the store has none.
 Task<Result<Destinations>> RegisterDestinations(StoreClient& store,
                                                 const std::vector<std::string>& names);
 

@@ -36,8 +36,7 @@ struct Event {
     io.Maybe("follows", self.follows)("payload", self.payload);
   }
 };
-// Returns the lowest version of the events, and format of the tables, that can hold `entry`.
-// Release 98848d7 knows version 1, and release 0.2.0 version 2.
+// Returns the lowest version of the events that can hold `entry`. Consumers may rely on it.
 std::int64_t GetEventVersion(const LedgerEntry& entry);
 // Wraps a ledger entry as an event that comes from `region`.
 Event MakeEvent(LedgerEntry entry, const std::string& region);

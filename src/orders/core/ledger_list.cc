@@ -8,6 +8,7 @@
 
 #include <fmt/core.h>
 
+#include "common/base/errors.h"
 #include "orders/core/writes.h"
 
 namespace holdfast::orders {
@@ -134,7 +135,10 @@ ListedEntry ToListedEntry(const std::string& operation, const Record& record) {
 Task<Result<ListPage>> ListLedger(StoreClient& store, Cause cause, const ListQuery& query) {
   HF_CHECK(query.limit > 0, "a page has room for an entry");
   if (!store.seal().indexed) {
-    co_return NeedsUpgrade("query", "a list by time or by item");
+    // Only a command that reads can get here, because it must not upgrade the store.
+    co_return InvalidArgument("query", "an upgraded store",
+                              "this store has no lists by time and by item yet: "
+                              "`holdfast-orders setup` builds them");
   }
   RetryContext retry(store);
   Result<Record> shard_0 = Record();

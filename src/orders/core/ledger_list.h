@@ -42,7 +42,7 @@ bool MatchesItem(const LedgerEntry& entry, const std::string& item);
 // Parses a record that holds the entry of `operation`.
 ListedEntry ToListedEntry(const std::string& operation, const Record& record);
 
-// Adds the entries that are missing from the lists, because release 98848d7 wrote them or because
+// Adds the entries that are missing from the lists, because they are of format 1 or because
 // a restore lost a part of their transaction. Services may keep running meanwhile.
 Task<Status> BuildLists(StoreClient& store);
 

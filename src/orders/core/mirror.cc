@@ -9,7 +9,6 @@
 #include "common/base/planted.h"
 #include "orders/core/json.h"
 #include "orders/core/order_rules.h"
-#include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
 
 namespace holdfast::orders {
@@ -47,7 +46,7 @@ bool AreValid(const std::vector<Posting>& postings) {
   return sum == 0;
 }
 
-Status ValidateEvent(const Event& event, const Seal& seal, WallTime now) {
+Status ValidateEvent(const Event& event, WallTime now) {
   if (!IsInRange(event.schema_version, 1, Event::kVersionMax)) {
     return InvalidArgument("schema_version", "1 .. 3",
                            "this event was written by a newer release: upgrade this mirror");
@@ -66,9 +65,7 @@ Status ValidateEvent(const Event& event, const Seal& seal, WallTime now) {
     return InvalidArgument("id", "those of the payload",
                            "id, aggregateid, seq, epoch or type does not match the payload");
   }
-  return seal.format == 1 && implied.schema_version > 1
-             ? NeedsUpgrade("schema_version", "a mirror that receives this event")
-             : Status();
+  return {};
 }
 
 // Returns the key of the record that holds the last entry of the aggregate.
@@ -175,16 +172,8 @@ Status ValidateEntry(const LedgerEntry& entry) {
 }
 
 Task<Result<ApplyResult>> Mirror::Apply(const Event& event) {
-  if (const Status valid = ValidateEvent(event, store_.seal(), store_.env().NowMillis());
-      !valid.ok()) {
+  if (const Status valid = ValidateEvent(event, store_.env().NowMillis()); !valid.ok()) {
     co_return valid.error();
-  }
-  if (GetEventVersion(event.payload) == 3) {
-    const Status raised =
-        co_await RequireFormat3(store_, "schema_version", "a mirror that receives this event");
-    if (!raised.ok()) {
-      co_return raised.error();
-    }
   }
   RetryContext retry(store_);
   retry.SetLogContext(event.payload.operation, "");
@@ -334,7 +323,7 @@ Task<Mirror::Progress> Mirror::Append(RetryContext& retry, const LedgerEntry& en
   writes.push_back(records.Event());
   writes.push_back(records.Operation());
   writes.back().conditions.push_back(holder.empty() ? Condition{"id"} : TextIs("id", holder));
-  const std::vector<Write> movements = AddMovements(entry, store_.seal(), writes);
+  const std::vector<Write> movements = AddMovements(entry, writes);
   const StoreRequest transaction = std::move(writes);
   const StoreResult result = co_await retry.SendAfter(Cause::kMirror, movements, transaction);
   if (!result.done()) {

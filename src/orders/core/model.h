@@ -55,12 +55,12 @@ enum class Kind {
   kReceive,
   kAdjust,
   kGather,
-  // Format 1 of the tables does not have the kinds from here on.
+  // The events of the kinds from here on have at least version 2.
   kCount,
   kExtend,
   kChange,
   kReturn,
-  // Format 2 does not have the kinds from here on.
+  // Those of the kinds from here on have version 3.
   kRemove,
   kRefund
 };
@@ -164,15 +164,6 @@ struct Request {
   bool share_discount = false;
 
   bool creates_order() const { return kind == Kind::kBuy || kind == Kind::kReserve; }
-  // Returns whether release 98848d7 could run this request, and so format 1 can store it.
-  bool fits_format_1() const {
-    return kind < Kind::kCount && parts.empty() && !charges.has_value() && reference.empty() &&
-           !metadata.has_value() && (!creates_order() || !customer.empty());
-  }
-  // Returns whether release 0.2.0 would misread this request or its ledger entry.
-  bool needs_format_3() const {
-    return kind >= Kind::kRemove || restocking_fee != 0 || share_discount;
-  }
 
   static void Fields(auto& self, auto& io) {
     io("kind", self.kind).Maybe("customer", self.customer).Maybe("currency", self.currency);

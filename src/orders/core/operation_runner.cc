@@ -13,7 +13,6 @@
 #include "orders/core/json.h"
 #include "orders/core/late_operations.h"
 #include "orders/core/operation_lookup.h"
-#include "orders/core/seal_access.h"
 #include "orders/core/writes.h"
 
 namespace holdfast::orders {
@@ -94,17 +93,11 @@ Task<Operation> OperationRunner::TakeOver(RetryContext& retry, const Operation& 
   HF_CHECK(!operation.has_ended(), "only a pending operation is resumed");
   OutcomeResolver resolver(operation, actor, retry, chain_, metrics_);
   const Result<Request> request = FromJson<Request>(operation.request);
-  Status status;
-  if (!request.ok() || ToHex(Hash128(operation.request)) != operation.fingerprint) {
-    status = CorruptError("the stored request is not the one that was put");
-  } else if (request->needs_format_3()) {
-    // A restored seal can be older than the operation.
-    status = co_await RequireFormat3(store_, "body", "this request");
-  }
-  if (status.ok()) {
+  if (request.ok() && ToHex(Hash128(operation.request)) == operation.fingerprint) {
     co_await Execute(retry, resolver, *request);
   } else {
-    co_await resolver.HandleStoreError(status.error());
+    const Error damaged = CorruptError("the stored request is not the one that was put");
+    co_await resolver.HandleStoreError(damaged);
   }
   co_return Finish(retry, resolver, true);
 }
@@ -124,13 +117,10 @@ Operation OperationRunner::NewOperation(const KeyedRequest& keyed) {
   HF_CHECK(!keyed.key.empty(), "a request has an idempotency key");
   std::string request = ToJson(keyed.request);
   std::string fingerprint = ToHex(Hash128(request));
-  // Release 98848d7 may share tables of format 1, and must find the operation when it gets a retry.
-  const bool as_released = store_.seal().format == 1 && !keyed.released_key.empty();
-  const std::string& key = as_released ? keyed.released_key : keyed.key;
-  return {.id = fmt::format("{}{:016x}", HashOfKey(keyed.principal, key), env_.Random()),
+  return {.id = fmt::format("{}{:016x}", HashOfKey(keyed.principal, keyed.key), env_.Random()),
           .kind = keyed.request.kind,
           .principal = keyed.principal,
-          .key = key,
+          .key = keyed.key,
           .fingerprint = std::move(fingerprint),
           .request = std::move(request),
           .traceparent = keyed.traceparent,
@@ -144,8 +134,7 @@ Task<Result<Operation>> OperationRunner::Admit(RetryContext& retry, OutcomeResol
                                                const KeyedRequest& keyed,
                                                std::optional<Failure>& refusal) {
   if (!keyed.released_key.empty()) {
-    const std::string hash = HashOfKey(
-        keyed.principal, fresh.operation().key == keyed.key ? keyed.released_key : keyed.key);
+    const std::string hash = HashOfKey(keyed.principal, keyed.released_key);
     Result<Operation> earlier = co_await ReadOperation(retry, Cause::kBegin, hash);
     if (earlier.ok() || earlier.error().code != ErrorCode::kNotFound) {
       co_return earlier;
@@ -153,10 +142,7 @@ Task<Result<Operation>> OperationRunner::Admit(RetryContext& retry, OutcomeResol
   }
   const Request& request = keyed.request;
   Record order;
-  Status valid = co_await planner_.Validate(retry, request, order);
-  if (valid.ok() && request.needs_format_3()) {
-    valid = co_await RequireFormat3(store_, "body", "this request");
-  }
+  const Status valid = co_await planner_.Validate(retry, request, order);
   if (valid.ok() && !request.creates_order()) {
     const BootTime arrived = retry.deadline() - store_.retry_timeout();
     const Result<Arrival> arrival = co_await ReadArrival(retry, stock_, request, order, arrived);

@@ -22,7 +22,7 @@ struct KeyedRequest {
   std::string key = {};
   Request request = {};
   std::string traceparent = {};
-  // The key as release 98848d7 would have read it, if that differs. An operation is found under
+  // The key as tables of format 1 stored it, if that differs. A retry finds an operation under
   // either key.
   std::string released_key = {};
 };

@@ -259,10 +259,7 @@ Task<Plan> Planner::PlanOrderChange(RetryContext& retry, LedgerEntry entry,
     co_return std::move(*failure);
   }
   effect.entry.previous_epoch = last->epoch;
-  // A mirror of release 98848d7 would drop these members, and its copy would then differ.
-  if (seal_.format > 1) {
-    ShowFullRefund(request.kind, after);
-  }
+  ShowFullRefund(request.kind, after);
   if (!request.lines.empty()) {
     co_return co_await PlanLines(retry, std::move(effect), &before, std::move(after), optimistic);
   }
@@ -486,9 +483,6 @@ Status Planner::ValidateStockRequest(const Item& item, const Request& request) c
 }
 
 Task<Status> Planner::Validate(RetryContext& retry, const Request& request, Record& order) {
-  if (seal_.format == 1 && !request.fits_format_1()) {
-    co_return NeedsUpgrade("body", "this request");
-  }
   if (!request.item.empty()) {
     const Result<Item> item = co_await stock_.ReadCachedItem(retry, request.item, request.currency);
     co_return item.ok() ? ValidateStockRequest(*item, request) : item.error();

@@ -65,8 +65,7 @@ Record WithKey(const Key& key, const Record& attributes = {});
 std::string PositionOf(WallTime at, const std::string& operation);
 // The lane of the index of unfinished work for records that need manual review.
 inline constexpr const char* kReviewLane = "aside";
-// The lane for the operations that a recovery has found pending. No reconciler reads it, not even
-// that of an earlier release.
+// The lane for the operations that a recovery has found pending. No reconciler reads it.
 inline constexpr const char* kRestoredLane = "restored";
 
 // ---- Parsing. Stored records are untrusted input; a damaged one gives kCorrupt.

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "common/base/status_macros.h"
@@ -72,6 +73,24 @@ Task<Status> ReconcileItemDefinitions(StoreClient& store) {
   co_return co_await SendWrites(store, Cause::kConsistency, writes);
 }
 
+// From format 2 on, every instance lists its own new entries, so one scan then finds all others.
+Task<Status> CompleteLists(StoreClient& store, bool shared) {
+  Seal seal = store.seal();
+  seal.format = std::max<std::int64_t>(seal.format, 2);
+  seal.compress = shared;
+  Status status = co_await ChangeSeal(store, seal);
+  HF_CO_RETURN_IF_ERROR(status);
+  if (shared) {
+    // Other instances may still commit operations that they have planned in format 1.
+    co_await store.env().Pause(store.retry_timeout() + 2 * Seal::kRefreshEvery);
+  }
+  status = co_await BuildLists(store);
+  HF_CO_RETURN_IF_ERROR(status);
+  seal = store.seal();
+  seal.indexed = true;
+  co_return co_await ChangeSeal(store, seal);
+}
+
 }  // namespace
 
 Seal BeginEpoch(Seal seal, WallTime now, std::int64_t highest) {
@@ -79,8 +98,6 @@ Seal BeginEpoch(Seal seal, WallTime now, std::int64_t highest) {
   const std::int64_t clock = Planted(Bug::kEpochFromBackup) ? 0 : ToEpochMillis(now);
   seal.epoch = std::max({clock, seal.epoch + 1, highest + 1});
   seal.expiry_paused = true;
-  // Release 98848d7 knows no epochs, so it must not open this store again.
-  seal.format = std::max(seal.format, Seal::kFormat);
   return seal;
 }
 
@@ -128,11 +145,6 @@ Task<Status> BeginRollForward(StoreClient& store, ConsistencyChecker& checker, S
   if (!marked.ok()) {
     co_return marked;
   }
-  if (seal.format == Seal::kFormat) {
-    // Events of any version are accepted, and Recover() stores the format that they need.
-    seal.format = Seal::kFormatMax;
-    store.SetSeal(seal);
-  }
   // An event can only follow an entry whose transaction is whole.
   const CheckOptions check;
   const Result<ConsistencyReport> repaired = co_await checker.Repair(check);
@@ -154,7 +166,6 @@ Task<Result<ConsistencyReport>> Recover(StoreClient& store, ConsistencyChecker& 
   // The seal may come from an older backup than the other tables.
   seal.lanes = std::clamp(report->lanes, seal.lanes, Seal::kLanesMax);
   seal.role = options.promote ? Role::kHome : seal.role;
-  seal.format = report->needs_format_3 ? Seal::kFormatMax : seal.format;
   if (options.lost_history && seal.role == Role::kHome) {
     store.SetSeal(seal);
     const Result<std::int64_t> restored = co_await MarkRestoredOperations(store);
@@ -178,11 +189,10 @@ Task<Result<ConsistencyReport>> Recover(StoreClient& store, ConsistencyChecker& 
     status = co_await ReconcileItemDefinitions(store);
     HF_CO_RETURN_IF_ERROR(status);
   }
-  if (seal.format > 1) {
-    status = co_await BuildLists(store);
-    HF_CO_RETURN_IF_ERROR(status);
-    seal.indexed = true;
-  }
+  status = co_await BuildLists(store);
+  HF_CO_RETURN_IF_ERROR(status);
+  seal.indexed = true;
+  seal.format = Seal::kFormat;
   // A delayed copy of this write must not pause expiry again.
   Write write = WholeSealWrite(seal);
   write.conditions = {NumberIs(kEpoch, options.seal.epoch)};
@@ -193,20 +203,26 @@ Task<Result<ConsistencyReport>> Recover(StoreClient& store, ConsistencyChecker& 
   co_return report;
 }
 
-Task<Status> Upgrade(StoreClient& store, Duration settle) {
-  if (store.seal().indexed) {
+Task<Status> Upgrade(StoreClient& store, bool shared) {
+  if (store.seal().is_current()) {
     co_return Status();
   }
-  Seal seal = store.seal();
-  seal.format = std::max(seal.format, Seal::kFormat);
-  Status status = co_await ChangeSeal(store, seal);
-  HF_CO_RETURN_IF_ERROR(status);
-  co_await store.env().Pause(settle);
-  status = co_await BuildLists(store);
-  HF_CO_RETURN_IF_ERROR(status);
-  seal = store.seal();
-  seal.indexed = true;
-  co_return co_await ChangeSeal(store, seal);
+  log::Info("upgrading the store; it is safe to interrupt this from={} to={}", store.seal().format,
+            Seal::kFormat);
+  Status status;
+  if (!store.seal().indexed) {
+    status = co_await CompleteLists(store, shared);
+    HF_CO_RETURN_IF_ERROR(status);
+  }
+  if (store.seal().indexed) {
+    Seal seal = store.seal();
+    seal.format = std::max(seal.format, Seal::kFormat);
+    status = co_await ChangeSeal(store, seal);
+    HF_CO_RETURN_IF_ERROR(status);
+  }
+  co_return store.seal().is_current()
+      ? Status()
+      : UnavailableError("the store was recovered during its upgrade: run the command again");
 }
 
 Task<Status> CarryOutSealDecision(StoreClient& store, AuditLog& audit,

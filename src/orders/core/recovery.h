@@ -28,14 +28,15 @@ struct RecoveryOptions {
 // Must be called before events are applied to tables that are about to be recovered with `seal`.
 // From then on no service can start on them until Recover() has succeeded.
 Task<Status> BeginRollForward(StoreClient& store, ConsistencyChecker& checker, Seal seal);
-// Repairs the tables and seals them, unless problems remain that were not accepted. No service may
-// use the tables meanwhile.
+// Repairs, upgrades and seals the tables, unless problems remain that were not accepted. No service
+// may use the tables meanwhile.
 Task<Result<ConsistencyReport>> Recover(StoreClient& store, ConsistencyChecker& checker,
                                         const RecoveryOptions& options);
 
-// Raises the format to 2 and builds the lists. `settle` is how long other services may still commit
-// operations that they have planned in format 1.
-Task<Status> Upgrade(StoreClient& store, Duration settle);
+// Builds the lists if they are incomplete, and raises the format to Seal::kFormat. No record is
+// rewritten. The tables of the lists must exist. `shared` says that the tables are on DynamoDB,
+// where instances of release 0.4.0 may keep serving meanwhile.
+Task<Status> Upgrade(StoreClient& store, bool shared);
 
 // An operator's change of the seal. It is written to the audit log first.
 struct SealDecision {

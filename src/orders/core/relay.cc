@@ -43,21 +43,12 @@ class EventRelay::Routes {
       : registry_(registry) {
     const Duration pause = FirstRetryDelay(relay.schedule_);
     for (const Destination& destination : destinations) {
-      channels_.try_emplace(destination.name, std::vector(1, destination), pause, registry,
-                            relay.env_, relay.metrics_);
-    }
-    if (destinations.size() > 1) {
-      lockstep_.emplace(destinations, pause, registry, relay.env_, relay.metrics_);
+      channels_.try_emplace(destination.name, destination, pause, registry, relay.env_,
+                            relay.metrics_);
     }
   }
 
   DestinationRegistry& registry() { return registry_; }
-  // Lets the orders that wait for the lockstep channel notice that it is no longer used.
-  void LeaveLockstepIfRegistered() {
-    if (lockstep_.has_value() && !registry_.registered().empty()) {
-      lockstep_->EndPause();
-    }
-  }
   // Returns the channel for the outbox of `destination`. For the events themselves it is null if
   // they are to be distributed, and otherwise it is null if the destination is not registered.
   Channel* FindChannel(const std::string& destination) {
@@ -66,7 +57,8 @@ class EventRelay::Routes {
       return registered.contains(destination) ? &channels_.at(destination) : nullptr;
     }
     if (registered.empty()) {
-      return lockstep_.has_value() ? &*lockstep_ : &channels_.begin()->second;
+      // If an operator has dropped all of several destinations, the events wait for the next one.
+      return channels_.size() == 1 ? &channels_.begin()->second : nullptr;
     }
     const auto only =
         registered.size() == 1 ? channels_.find(*registered.begin()) : channels_.end();
@@ -76,7 +68,6 @@ class EventRelay::Routes {
  private:
   DestinationRegistry& registry_;
   std::map<std::string, Channel> channels_;
-  std::optional<Channel> lockstep_;
 };
 
 // Delivers the events of one outbox that are in one state. Each order has its own task, so a slow
@@ -192,7 +183,6 @@ Task<Result<std::vector<EventRef>>> EventRelay::Worker::FindDue(Duration overdue
       last_failure_ = "why=" + Quoted(refreshed.error().message);
       co_return refreshed.error();
     }
-    routes_.LeaveLockstepIfRegistered();
   }
   co_return events;
 }
@@ -370,6 +360,16 @@ Task<Delivery> EventRelay::Worker::SendEvent(Channel& channel, Channel::Ticket t
                                              const EventRef& event, const StoredEvent& stored) {
   if (Planted(Bug::kMarksBeforeDelivery)) {
     co_await outbox_.MarkSent(event, stored);
+  }
+  if (Planted(Bug::kDestinationWaitsForOthers) && !destination_.empty() && event.seq > 1) {
+    const std::string first = *routes_.registry().registered().begin();
+    const EventRef before{event.order, event.seq - 1};
+    Outbox other("", first, relay_.store_);
+    const Result<StoredEvent> owed = co_await other.Load(before, true);
+    if (owed.ok() && owed->state == EventState::kUnsent) {
+      channel.Cancel();
+      co_return Delivery{Delivery::Code::kFailed, "waits for " + first};
+    }
   }
   const bool failed_before =
       suspects_.contains(event.order) || stored.state == EventState::kRefused;

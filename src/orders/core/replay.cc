@@ -10,9 +10,6 @@ namespace holdfast::orders {
 Task<Result<ReplayedPage>> ReplayEvents(StoreClient& store, const ListQuery& query,
                                         std::string destination) {
   HF_CHECK(!query.backward, "events are replayed in the order in which they happened");
-  if (!store.seal().indexed) {
-    co_return NeedsUpgrade("body", "a replay");
-  }
   const Result<ListPage> page = co_await ListLedger(store, Cause::kRelay, query);
   if (!page.ok()) {
     co_return page.error();

@@ -50,9 +50,6 @@ Task<Status> SweepLedger(StoreClient& store, std::string Seal::*cursor, WallTime
 }
 
 Task<Status> RemoveEvents(StoreClient& store, WallTime before) {
-  if (!store.seal().indexed) {
-    co_return NeedsUpgrade("retain-events", "the retention of events");
-  }
   Seal seal = store.seal();
   seal.events_removed_before = std::max(seal.events_removed_before, before);
   const Status announced = co_await ChangeSeal(store, seal);

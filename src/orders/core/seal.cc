@@ -18,7 +18,6 @@ Record SealToRecord(const Seal& seal) {
   SetUnlessEmpty(record, "events_cursor", seal.events_cursor);
   SetUnlessEmpty(record, "operations_cursor", seal.operations_cursor);
   record.Set("format", values::Number(seal.format));
-  SetUnlessZero(record, "format_allowed", seal.format_allowed);
   record.Set("lanes", values::Number(seal.lanes));
   record.Set("indexed", values::Number(seal.indexed ? 1 : 0));
   record.Set("compress", values::Number(seal.compress ? 1 : 0));
@@ -56,7 +55,6 @@ Key SealKey() {
 
 Seal ParseSeal(const Record& record) {
   return {.format = std::max<std::int64_t>(GetNumber(record, "format"), 1),
-          .format_allowed = GetNumber(record, "format_allowed"),
           .role = Named<Role>(GetText(record, "role")),
           .tables = GetText(record, "tables"),
           .folder = GetText(record, "folder"),
@@ -84,14 +82,6 @@ Write SealWrite(const Seal& before, const Seal& after) {
 
 Write WholeSealWrite(const Seal& seal) {
   return {.key = SealKey(), .replace = true, .set = SealToRecord(seal)};
-}
-
-Error NeedsUpgrade(const std::string& field, const std::string& what, std::int64_t format) {
-  const std::string tables = "tables of format " + std::to_string(format);
-  return InvalidArgument(field, tables,
-                         what + " needs " + tables +
-                             ": once all instances run this release, run `holdfast-orders setup "
-                             "--upgrade`");
 }
 
 }  // namespace holdfast::orders

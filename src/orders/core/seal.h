@@ -16,17 +16,14 @@ namespace holdfast::orders {
 
 // The defaults are those of a new store.
 struct Seal {
-  // A store has format 2 until a feature needs format 3, so that release 0.2.0 can be put back.
-  static constexpr std::int64_t kFormat = 2;
-  static constexpr std::int64_t kFormatMax = 3;
+  // The only format that this release writes. It reads the records of all earlier ones.
+  static constexpr std::int64_t kFormat = 3;
   static constexpr std::int64_t kDefaultLanes = 8;
   static constexpr std::int64_t kLanesMax = 256;
   static constexpr Duration kRefreshEvery = Seconds(1);
 
-  // The format that services write. Release 98848d7 can share tables of format 1.
+  // Upgrade() and Recover() raise a lower format, and nothing else may write records before that.
   std::int64_t format = kFormat;
-  // The format to which a service may raise the store, because no older release shares it.
-  std::int64_t format_allowed = kFormatMax;
   std::optional<Role> role = Role::kHome;  // Empty until a service has used the store.
   // These identify the tables and the data directory. If either differs, the store is a copy.
   std::string tables = {};
@@ -50,6 +47,8 @@ struct Seal {
   std::string events_cursor = {};
   std::string operations_cursor = {};
 
+  // Returns whether the store needs no upgrade.
+  bool is_current() const { return format >= kFormat && indexed; }
   // Returns the names of the lanes for unfinished work.
   std::vector<std::string> Lanes() const;
   // Returns the lane for the operation or order `id`.
@@ -60,15 +59,11 @@ struct Seal {
 };
 
 Key SealKey();
-// An empty record gives the seal of released tables that no service has used.
+// An empty record gives the seal of format 1, without a role.
 Seal ParseSeal(const Record& record);
 // Returns a write of the attributes in which `after` differs from `before`, so that concurrent
 // changes of other attributes survive.
 Write SealWrite(const Seal& before, const Seal& after);
 Write WholeSealWrite(const Seal& seal);
-
-// Returns the error for `what`, a feature that needs a higher format or the lists.
-Error NeedsUpgrade(const std::string& field, const std::string& what,
-                   std::int64_t format = Seal::kFormat);
 
 }  // namespace holdfast::orders

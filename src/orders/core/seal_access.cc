@@ -3,10 +3,7 @@
 
 #include <vector>
 
-#include "common/base/errors.h"
-#include "common/base/log.h"
 #include "common/base/planted.h"
-#include "orders/core/json.h"
 #include "orders/core/records.h"
 
 namespace holdfast::orders {
@@ -19,7 +16,7 @@ Task<Status> RefreshSeal(StoreClient& store) {
   }
   if (!record->empty()) {
     Seal seal = ParseSeal(*record);
-    if (seal.format > Seal::kFormatMax) {
+    if (seal.format > Seal::kFormat) {
       seal.role.reset();  // A service without a role changes nothing.
     }
     store.SetSeal(std::move(seal));
@@ -74,25 +71,6 @@ Task<Result<bool>> IsExpiryPausedFor(RetryContext& retry, const LedgerEntry& las
   }
   co_return GetNumber(first->front(), kEpoch) != last.epoch ||
       GetNumber(first->back(), "restored") != 0;
-}
-
-Task<Status> RequireFormat3(StoreClient& store, std::string field, std::string what) {
-  Seal seal = store.seal();
-  if (seal.format >= 3) {
-    co_return Status();
-  }
-  if (seal.format_allowed < 3 || !seal.indexed) {
-    co_return NeedsUpgrade(field, what, 3);
-  }
-  seal.format = 3;
-  const Status changed = co_await ChangeSeal(store, seal);
-  if (!changed.ok() || store.seal().format < 3) {
-    co_return changed.ok() ? UnavailableError("the format of the tables could not be raised")
-                           : changed;
-  }
-  log::Info("the tables now have format 3, which release 0.2.0 cannot open needed_by={}",
-            Quoted(what));
-  co_return Status();
 }
 
 }  // namespace holdfast::orders

@@ -1,8 +1,6 @@
 // Reads and changes the stored seal, and keeps the service's copy of it current.
 #pragma once
 
-#include <string>
-
 #include "orders/core/retry_context.h"
 
 namespace holdfast::orders {
@@ -17,8 +15,5 @@ Task<Status> ChangeSeal(StoreClient& store, Seal after);
 // Returns whether the reservation whose last entry is `last` must not expire yet, because it is
 // from before a restore (rule O19). `last` must outlive the task.
 Task<Result<bool>> IsExpiryPausedFor(RetryContext& retry, const LedgerEntry& last);
-// Must succeed before anything is stored that release 0.2.0 would misread. It raises the format if
-// the seal allows that, and otherwise returns the error of NeedsUpgrade() for `field` and `what`.
-Task<Status> RequireFormat3(StoreClient& store, std::string field, std::string what);
 
 }  // namespace holdfast::orders

@@ -103,8 +103,7 @@ Task<StoreOutcome> OutcomeResolver::CommitUnstored(const Effect& effect) {
 Task<bool> OutcomeResolver::Commit(const Effect& effect) {
   Operation committed = MakeEnded(State::kCommitted);
   committed.entry = ToJson(effect.entry);
-  const StoreResult result =
-      co_await SendCommit(EndWrite(committed, store_.seal()), committed, effect);
+  const StoreResult result = co_await SendCommit(EndWrite(committed), committed, effect);
   // A planted bug is a deliberate mistake that test builds can enable, to prove that the simulator
   // detects it.
   if (Planted(Bug::kStockBackAfterTimeout) && result.outcome == StoreOutcome::kUnknown &&
@@ -135,7 +134,7 @@ Task<StoreResult> OutcomeResolver::SendCommit(Write guard, const Operation& comm
   const CommitChain::Link link = chain_.Take();
   Transaction writes =
       MakeCommitTransaction(std::move(guard), committed, effect, link, store_.seal());
-  const std::vector<Write> movements = AddMovements(effect.entry, store_.seal(), writes);
+  const std::vector<Write> movements = AddMovements(effect.entry, writes);
   const StoreRequest transaction = std::move(writes);
   StoreResult result = co_await retry_.SendAfter(Cause::kCommit, movements, transaction);
   if (!result.done()) {
@@ -148,7 +147,7 @@ Task<StoreResult> OutcomeResolver::SendCommit(Write guard, const Operation& comm
 Task<> OutcomeResolver::Fail(const Failure& failure) {
   Operation failed = MakeEnded(State::kFailed);
   failed.failure = ToJson(failure);
-  const StoreRequest write = EndWrite(failed, store_.seal());
+  const StoreRequest write = EndWrite(failed);
   const StoreResult result = co_await retry_.Send(Cause::kFail, write);
   co_return co_await RecordResponse(result, std::move(failed));
 }

@@ -1,4 +1,4 @@
-// Builds the writes of the order protocol, in the format that the seal names.
+// Builds the writes of the order protocol.
 #include "orders/core/writes.h"
 
 #include <algorithm>
@@ -32,14 +32,12 @@ void UpdateItem(Write& write, const Item& item) {
   }
 }
 
-void SetEnd(Record& record, const Operation& operation, const Seal& seal) {
+void SetEnd(Record& record, const Operation& operation) {
   SetUnlessEmpty(record, "by", operation.ended_by);
   record.Set("ended", values::Number(ToEpochMillis(operation.ended)));
   if (operation.state == State::kFailed) {
     record.Set("failure", values::String(operation.failure));
     record.Set(kPurge, values::Number(ToEpochMillis(operation.ended + kFailedRetention) / 1000));
-  } else if (seal.format == 1) {
-    SetEntry(record, operation.entry, false);
   }
 }
 
@@ -83,7 +81,7 @@ Write BeginWrite(const Operation& operation, const Seal& seal) {
   record.Set("state", values::String(NameOf(operation.state)));
   SetUnlessEmpty(record, "traceparent", operation.traceparent);
   if (operation.has_ended()) {
-    SetEnd(record, operation, seal);
+    SetEnd(record, operation);
   } else {
     record.Set("request", values::String(operation.request));
     SetOpen(record, seal, operation.id, operation.begun);
@@ -94,7 +92,7 @@ Write BeginWrite(const Operation& operation, const Seal& seal) {
   return write;
 }
 
-Write EndWrite(const Operation& operation, const Seal& seal) {
+Write EndWrite(const Operation& operation) {
   const bool commits = operation.state == State::kCommitted;
   HF_CHECK(commits ? !operation.entry.empty()
                    : operation.state == State::kFailed && !operation.failure.empty(),
@@ -105,7 +103,7 @@ Write EndWrite(const Operation& operation, const Seal& seal) {
               .conditions = {TextIs("id", operation.id), TextIs("state", NameOf(State::kPending))}};
   write.set.Reserve(5);
   write.set.Set("state", values::String(NameOf(operation.state)));
-  SetEnd(write.set, operation, seal);
+  SetEnd(write.set, operation);
   if (commits) {
     // Each stored kilobyte costs money, and the entry has the same information.
     write.remove.push_back("request");
@@ -154,8 +152,7 @@ Write EntryWrites::Operation() const {
                             .principal = entry_.principal,
                             .fingerprint = entry_.fingerprint,
                             .begun = entry_.at,
-                            .ended = entry_.at,
-                            .entry = text_},
+                            .ended = entry_.at},
                            seal_);
   write.conditions.clear();
   return write;
@@ -166,9 +163,7 @@ Write EntryWrites::Ledger() const {
   write.set.Reserve(4);
   SetEntry(write.set, text_, seal_.compress);
   SetUnlessZero(write.set, kEpoch, entry_.epoch);
-  if (seal_.format > 1) {
-    SetListed(write.set, entry_, seal_);
-  }
+  SetListed(write.set, entry_, seal_);
   return write;
 }
 
@@ -178,11 +173,7 @@ Write EntryWrites::Event() const {
   if (role_ == Role::kHome) {
     SetOpen(write.set, seal_, entry_.aggregate(), entry_.at);
   }
-  if (seal_.format == 1) {
-    SetEntry(write.set, text_, false);
-  } else {
-    write.set.Set(kOperation, values::String(entry_.operation));
-  }
+  write.set.Set(kOperation, values::String(entry_.operation));
   return write;
 }
 
@@ -230,7 +221,7 @@ void EntryWrites::AddStock(const PlanBasis& basis, Transaction& writes) const {
     }
     if (counts) {
       // A return that is written off lowers `received`, and could hide a receipt without
-      // `returned`. Release 0.3.0, which may share the tables, does not count its corrections.
+      // `returned`.
       const Shard& read = basis.shards.at(static_cast<std::size_t>(change.shard));
       write.conditions.push_back(NumberIs(kCorrections, read.corrections));
       write.conditions.push_back(NumberIs("received", read.counts.received));
@@ -333,8 +324,8 @@ std::vector<Write> MovementWrites(const LedgerEntry& entry) {
   return writes;
 }
 
-std::vector<Write> AddMovements(const LedgerEntry& entry, const Seal& seal, Transaction& writes) {
-  std::vector<Write> movements = seal.format > 1 ? MovementWrites(entry) : std::vector<Write>();
+std::vector<Write> AddMovements(const LedgerEntry& entry, Transaction& writes) {
+  std::vector<Write> movements = MovementWrites(entry);
   if (writes.size() + movements.size() > kActionsMax) {
     return movements;
   }

@@ -18,7 +18,7 @@ namespace holdfast::orders {
 Write BeginWrite(const Operation& operation, const Seal& seal);
 // Stores the final state of `operation`, on condition that the record still has its id and is
 // PENDING.
-Write EndWrite(const Operation& operation, const Seal& seal);
+Write EndWrite(const Operation& operation);
 // Reduces a committed operation to what a retry needs.
 Write TrimWrite(const std::string& operation);
 
@@ -91,6 +91,6 @@ void SetListed(Record& record, const LedgerEntry& entry, const Seal& seal);
 std::vector<Write> MovementWrites(const LedgerEntry& entry);
 // Appends those writes to `writes` if they fit. Otherwise it returns them, and the caller must send
 // them before the transaction. Readers ignore a movement whose entry does not exist.
-std::vector<Write> AddMovements(const LedgerEntry& entry, const Seal& seal, Transaction& writes);
+std::vector<Write> AddMovements(const LedgerEntry& entry, Transaction& writes);
 
 }  // namespace holdfast::orders

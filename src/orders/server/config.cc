@@ -104,7 +104,6 @@ void AddListenerSettings(SettingsTable& table, Config& config) {
                "Log each request with its status, duration, caller and idempotency key")
       .Time("retry_timeout", config.service.retry_timeout, kShortest, kLongest,
             "How long requests to the store are retried while a client waits (8s)")
-      .OlderKey("patience")
       .Time("check_every", config.check_every, Duration(), kLongest,
             "Interval between checks of stock against ledger. A check reads the stock and the new "
             "ledger entries, and 0 turns the checks off (1h)")
@@ -139,7 +138,6 @@ void AddHomeSettings(SettingsTable& table, Config& config) {
       .Time(
           "poll_interval", config.service.poll_interval, kShortest, kLongest,
           "Interval between polls for open operations, expired reservations and unsent events (1s)")
-      .OlderKey("look_every")
       .Custom("currencies", "codes of three letters, separated by commas",
               std::bind_front(ParseCurrencies, std::ref(config)),
               "Currency codes that new items may have besides those of ISO 4217, such as BTC")

@@ -44,9 +44,12 @@ Result<std::string> CreateMarker(const std::string& folder, std::uint64_t random
   return synced.ok() ? DescribeMarker(folder, name) : synced.error();
 }
 
-bool HasMarker(const std::string& folder, const std::string& marker) {
+bool IsCopy(const std::string& folder, const std::string& marker) {
+  if (DescribeMarker(folder, kBackupMarker).ok()) {
+    return true;
+  }
   const Result<std::string> found = DescribeMarker(folder, GetMarkerName(marker));
-  return found.ok() && *found == marker && !DescribeMarker(folder, kBackupMarker).ok();
+  return !marker.empty() && (!found.ok() || *found != marker);
 }
 
 void RemoveOtherMarkers(const std::string& folder, const std::string& marker) {

@@ -15,8 +15,9 @@ namespace holdfast::orders {
 Result<std::string> CreateMarker(const std::string& folder, std::uint64_t random);
 // Marks `folder` as a backup, so that it is recognized even when it is copied over its original.
 Status MarkAsBackup(const std::string& folder);
-// Returns whether `folder` is no backup, and holds the very file that `marker` describes.
-bool HasMarker(const std::string& folder, const std::string& marker);
+// Returns whether `folder` is a backup, or lacks the very file that `marker` describes. A seal of
+// format 1 may have no marker.
+bool IsCopy(const std::string& folder, const std::string& marker);
 // Removes the earlier markers, and that of a backup. It must be called only after `marker` is
 // stored in the seal.
 void RemoveOtherMarkers(const std::string& folder, const std::string& marker);

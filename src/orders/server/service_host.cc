@@ -8,6 +8,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "orders/core/destinations.h"
@@ -45,7 +46,10 @@ Result<std::unique_ptr<ServiceHost>> ServiceHost::Open(Config config, Purpose pu
   }
   host->service_.emplace(config.service, *store, host->loop_, host->peers_.get());
   host->service_->SetBackUp(host->backend_->back_up());
-  if (purpose != Purpose::kInspect && !host->folder_.empty()) {
+  if (purpose <= Purpose::kChange || (purpose == Purpose::kMaintain && host->copied_)) {
+    HF_RETURN_IF_ERROR(host->UpgradeStore());
+  }
+  if (purpose <= Purpose::kMaintain && !host->folder_.empty()) {
     HF_RETURN_IF_ERROR(host->MarkFolder());
   }
   if (purpose == Purpose::kServe && config.service.role == Role::kHome) {
@@ -63,11 +67,15 @@ Result<std::unique_ptr<ServiceHost>> ServiceHost::Open(Config config, Purpose pu
 }
 
 Status ServiceHost::OpenTables(Config& config, Purpose purpose) {
-  HF_ASSIGN_OR_RETURN(backend_, OpenBackend(loop_, config, purpose == Purpose::kServe));
+  HF_ASSIGN_OR_RETURN(
+      backend_,
+      OpenBackend(loop_, config, purpose == Purpose::kServe || purpose == Purpose::kSetUp));
   tables_.emplace(backend_->transport(), loop_, config.tables);
+  if (purpose == Purpose::kSetUp) {
+    HF_ASSIGN_OR_RETURN(created_tables_, loop_.Run(tables_->Create()));
+  }
   const bool embedded = config.store == "embedded";
   Result<Tables::Inspection> found = loop_.Run(tables_->Inspect());
-  // A store of format 1 is left as it is, so that release 98848d7 can be put back.
   if (purpose == Purpose::kServe && embedded && (!found.ok() || !found->sealed)) {
     HF_RETURN_IF_ERROR(loop_.Run(tables_->Create()));
     found = loop_.Run(tables_->Inspect());
@@ -76,15 +84,26 @@ Status ServiceHost::OpenTables(Config& config, Purpose purpose) {
   found_ = std::move(*found);
   Seal& seal = found_.seal;
   if (!found_.sealed) {
-    seal.compress = !embedded && seal.format > 1;
+    seal.compress = !embedded;
   }
-  if (purpose != Purpose::kInspect) {
+  if (purpose <= Purpose::kMaintain) {
     const auto role =
         purpose == Purpose::kMaintain ? std::nullopt : std::optional(config.service.role);
     HF_ASSIGN_OR_RETURN(seal, loop_.Run(tables_->Claim(found_, role)));
   }
+  if (!embedded && purpose <= Purpose::kChange && !seal.indexed) {
+    // The lists need rights that a service lacks, and a scan that can take hours.
+    return InvalidArgument(
+        "tables", "upgraded tables",
+        "these tables have format 1, or their upgrade has not finished: run `holdfast-orders "
+        "setup` with the same store options first; running instances of 0.4.0 keep serving "
+        "meanwhile");
+  }
+  if (!embedded && purpose == Purpose::kServe) {
+    HF_RETURN_IF_ERROR(loop_.Run(tables_->CheckBatchReads()));
+  }
   folder_ = embedded ? config.data_dir : "";
-  copied_ = embedded && !seal.folder.empty() && !HasMarker(folder_, seal.folder);
+  copied_ = embedded && IsCopy(folder_, seal.folder);
   config.service.role = seal.role.value_or(config.service.role);
   config.service.seal = seal;
   if (purpose == Purpose::kInspect) {
@@ -94,22 +113,48 @@ Status ServiceHost::OpenTables(Config& config, Purpose purpose) {
   return {};
 }
 
+Status ServiceHost::CreateListTables() {
+  if (!found_.has_lists) {
+    HF_RETURN_IF_ERROR(loop_.Run(tables_->Create()));
+    found_.has_lists = true;
+  }
+  return {};
+}
+
+Status ServiceHost::UpgradeStore() {
+  HF_RETURN_IF_ERROR(CreateListTables());
+  return loop_.Run(Upgrade(service_->store(), folder_.empty()));
+}
+
+Status ServiceHost::FinishSetUp(std::optional<std::int64_t> lanes) {
+  // Empty tables get no seal unless they need one, because it could hide a restore into them.
+  if (!lanes.has_value()) {
+    return found_.restored ? Status() : UpgradeStore();
+  }
+  StoreClient& store = service_->store();
+  HF_ASSIGN_OR_RETURN(Seal seal, loop_.Run(tables_->Claim(found_, std::nullopt)));
+  if (*lanes < seal.lanes) {
+    return InvalidArgument(
+        "lanes", fmt::format("{} .. {}", seal.lanes, Seal::kLanesMax),
+        fmt::format("the store has {} lanes, and their number only grows", seal.lanes));
+  }
+  store.SetSeal(seal);
+  HF_RETURN_IF_ERROR(UpgradeStore());
+  seal = store.seal();
+  seal.lanes = std::max(seal.lanes, *lanes);
+  return loop_.Run(ChangeSeal(store, seal));
+}
+
 // Gives the data directory a new marker. A copy of a directory holds whole transactions, so its new
 // epoch needs no repair.
 Status ServiceHost::MarkFolder() {
   StoreClient& store = service_->store();
   Seal seal = store.seal();
-  seal.format_allowed = Seal::kFormatMax;  // No other process can share a data directory.
   if (copied_ && seal.role == Role::kHome) {
     // This comes before the new marker, so that a start which is interrupted does it again.
     if (const Result<std::int64_t> listed = loop_.Run(MarkRestoredOperations(store));
         !listed.ok()) {
       return listed.error();
-    }
-    if (!found_.has_lists) {
-      if (const auto created = loop_.Run(tables_->Create()); !created.ok()) {
-        return created.error();
-      }
     }
     seal = BeginEpoch(seal, loop_.NowMillis(), 0);
     log::Warning("this data directory is a copy, so a new restore epoch begins epoch={}",
@@ -126,22 +171,14 @@ Status ServiceHost::MarkFolder() {
   }
   RemoveOtherMarkers(folder_, *marker);
   copied_ = false;
-  return seal.format > 1 ? loop_.Run(Upgrade(store, Duration(0))) : Status();
+  return {};
 }
 
-Result<Seal> ServiceHost::PrepareRecovery(bool lost_history, bool promote) {
+Result<Seal> ServiceHost::PrepareRecovery() {
+  HF_RETURN_IF_ERROR(CreateListTables());
   Seal seal = service_->store().seal();
   seal.tables = found_.ids;
-  // An epoch needs format 2. So do records whose seal is lost, because they may have either format.
-  if (lost_history && (seal.role == Role::kHome || promote || !found_.sealed)) {
-    seal.format = std::max(seal.format, Seal::kFormat);
-    seal.compress = folder_.empty();
-  }
-  if (!found_.has_lists && seal.format > 1) {
-    if (const auto created = loop_.Run(tables_->Create()); !created.ok()) {
-      return created.error();
-    }
-  }
+  seal.compress = folder_.empty();
   if (!folder_.empty()) {
     const Result<std::string> marker = CreateMarker(folder_, loop_.Random());
     if (!marker.ok()) {

@@ -1,9 +1,11 @@
 // Opens the configured store, and builds an order service on it.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "orders/core/order_service.h"
 #include "orders/server/backend.h"
@@ -20,19 +22,26 @@ class ServiceHost {
     kServe,
     // Change an existing store that has the configured role, as an operator's command does.
     kChange,
-    // Change an existing store of any role.
+    // Change only the seal of an existing store of any role and format.
     kMaintain,
-    // Open a store of any role, even one that was restored and is not repaired yet.
+    // Open a store as it is: of any role and format, and even if it is not recovered yet.
     kInspect,
+    // Create the missing tables and indexes, and open the store as kInspect does.
+    kSetUp,
   };
-  // Unless the purpose is kInspect, a data directory that is a copy begins a new epoch.
+  // kServe and kChange upgrade the store, but refuse tables on DynamoDB that lack the lists. With
+  // these and kMaintain, a data directory that is a copy is upgraded and begins a new epoch.
   static Result<std::unique_ptr<ServiceHost>> Open(Config config, Purpose purpose);
 
   // Returns whether the store was found to be a restored copy that has not been recovered.
   bool restored() const { return found_.restored || copied_; }
-  // Returns the seal that a recovery starts from. If the recovery begins an epoch or needs the
-  // lists, this first creates what the tables lack.
-  Result<Seal> PrepareRecovery(bool lost_history, bool promote);
+  // Returns the names of the tables that kSetUp has created.
+  const std::vector<std::string>& created_tables() const { return created_tables_; }
+  // Upgrades a store that was opened with kSetUp, and gives it this number of lanes. On DynamoDB
+  // this can take hours. Restored tables are left to their recovery, which upgrades them too.
+  Status FinishSetUp(std::optional<std::int64_t> lanes);
+  // Creates what the tables lack, and returns the seal that a recovery starts from.
+  Result<Seal> PrepareRecovery();
 
   // Must be called after a recovery has stored that seal.
   void FinishRecovery();
@@ -45,11 +54,14 @@ class ServiceHost {
 
  private:
   Status OpenTables(Config& config, Purpose purpose);
+  Status CreateListTables();
+  Status UpgradeStore();
   Status MarkFolder();
 
   EventLoop loop_;
   std::unique_ptr<Backend> backend_;
   std::optional<Tables> tables_;
+  std::vector<std::string> created_tables_;
   Tables::Inspection found_;
   std::string folder_;  // Empty unless the store is embedded.
   bool copied_ = false;

@@ -1,12 +1,10 @@
 // Encodes store requests as DynamoDB requests.
-#include <deque>
 #include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "common/base/id.h"
-#include "common/base/log.h"
 #include "dynamodb/protocol/value_json.h"
 #include "orders/core/records.h"
 #include "orders/store/dynamo_store.h"
@@ -179,35 +177,10 @@ DynamoRequest EncodeRequest(const StoreRequest& request, const std::string& pref
 }
 
 Task<StoreResponse> DynamoStore::Send(const StoreRequest& request) {
-  const auto* batch = std::get_if<BatchRead>(&request);
-  if (batch != nullptr && batches_denied_) {
-    co_return co_await ReadSeparately(*batch);
-  }
   const bool writes =
       std::holds_alternative<Write>(request) || std::holds_alternative<Transaction>(request);
   const DynamoResponse reply = co_await transport_.Call(EncodeRequest(request, prefix_));
-  StoreResponse response = DecodeResponse(reply, writes);
-  if (batch == nullptr || !response.text.starts_with("AccessDeniedException")) {
-    co_return response;
-  }
-  // The IAM policy of release 0.3.0 does not have this action.
-  StoreResponse separate = co_await ReadSeparately(*batch);
-  if (separate.status == StoreStatus::kDone && !std::exchange(batches_denied_, true)) {
-    log::Warning(
-        "reading shards one by one: allow dynamodb:BatchGetItem and restart the service why={}",
-        Quoted(response.text));
-  }
-  co_return separate;
-}
-
-Task<StoreResponse> DynamoStore::ReadSeparately(const BatchRead& batch) {
-  std::deque<StoreRequest> requests;
-  std::vector<Task<StoreResponse>> reads;
-  for (const std::string& id : batch.ids) {
-    reads.push_back(Send(requests.emplace_back(Key{batch.table, id})));
-  }
-  std::vector<StoreResponse> responses = co_await All(reads);
-  co_return MergeReads(batch, std::move(responses));
+  co_return DecodeResponse(reply, writes);
 }
 
 }  // namespace holdfast::orders

@@ -56,11 +56,8 @@ class DynamoStore final : public Store {
   Task<StoreResponse> Send(const StoreRequest& request) override;
 
  private:
-  Task<StoreResponse> ReadSeparately(const BatchRead& batch);
-
   DynamoTransport& transport_;
   const std::string prefix_;
-  bool batches_denied_ = false;
 };
 
 }  // namespace holdfast::orders

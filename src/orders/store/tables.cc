@@ -68,7 +68,7 @@ std::string DefineTimeIndex(const std::string& prefix) {
 }
 
 // Returns the part of a table's definition that CreateTable and CloudFormation share.
-JsonOut DefineTable(const std::string& prefix, Table table, bool with_lists) {
+JsonOut DefineTable(const std::string& prefix, Table table) {
   std::vector<Verbatim> attributes;
   AddAttributes(table, Index::kNone, attributes);
   JsonOut out;
@@ -76,10 +76,8 @@ JsonOut DefineTable(const std::string& prefix, Table table, bool with_lists) {
   out("KeySchema", GetKeySchema(table, Index::kNone));
   std::vector<Verbatim> indexes;
   for (const Index index : GetIndexes(table)) {
-    if (with_lists || index != Index::kByTime) {
-      AddAttributes(table, index, attributes);
-      indexes.push_back(DefineIndex(table, index));
-    }
+    AddAttributes(table, index, attributes);
+    indexes.push_back(DefineIndex(table, index));
   }
   out("AttributeDefinitions", attributes).Maybe("GlobalSecondaryIndexes", indexes);
   return out;
@@ -131,7 +129,7 @@ const Description::IndexInfo* FindIndex(const Description::TableInfo& found, Tab
   return match == found.indexes.end() ? nullptr : &*match;
 }
 
-// The index by time is optional, because released tables lack it.
+// The index by time is optional, because tables of format 1 lack it.
 bool HasExpectedSchema(const Description::TableInfo& found, Table table) {
   const std::vector<Index> wanted = GetIndexes(table);
   return found.key == GetKeySchema(table, Index::kNone) &&
@@ -157,13 +155,10 @@ ErrorCode ToErrorCode(const StoreResponse& response) {
 
 }  // namespace
 
-std::string MakeCloudFormationTemplate(const std::string& prefix, bool with_lists) {
+std::string MakeCloudFormationTemplate(const std::string& prefix) {
   std::vector<std::string> resources;
   for (const Table table : kTables) {
-    if (table == Table::kMovements && !with_lists) {
-      continue;
-    }
-    JsonOut properties = DefineTable(prefix, table, with_lists);
+    JsonOut properties = DefineTable(prefix, table);
     if (table == Table::kOperations) {
       properties("TimeToLiveSpecification", PurgeSetting());
     }
@@ -235,7 +230,7 @@ Task<Result<Tables::TableState>> Tables::AwaitTable(Table table) {
 Task<Result<std::vector<std::string>>> Tables::Create() {
   std::vector<std::string> created_names;
   for (const Table table : kTables) {
-    const DynamoRequest create{"CreateTable", DefineTable(prefix_, table, true).Take()};
+    const DynamoRequest create{"CreateTable", DefineTable(prefix_, table).Take()};
     const Result<std::string> created = co_await Call(create);
     if (created.ok()) {
       created_names.push_back(TableName(prefix_, table));
@@ -277,8 +272,8 @@ Task<Status> Tables::EnablePurge() {
   co_return body.ok() ? Status() : body.error();
 }
 
-// Adds the index by time to a ledger that release 98848d7 has created. DynamoDB reads the whole
-// table for this, which can take hours. Orders go on meanwhile.
+// Adds the index by time to a ledger of format 1. DynamoDB reads the whole table for this, which
+// can take hours. Orders go on meanwhile.
 Task<Status> Tables::AddTimeIndex() {
   for (int polls = 0;; ++polls) {
     const Result<TableState> ledger = co_await AwaitTable(Table::kLedger);
@@ -311,8 +306,8 @@ Task<Result<Tables::Inspection>> Tables::Inspect() {
   for (const Table table : kTables) {
     const Result<TableState> state = co_await AwaitTable(table);
     if (table == Table::kMovements) {
-      // It can be rebuilt, so it does not identify the store. A policy that was written for release
-      // 98848d7 may deny access to it.
+      // It can be rebuilt, so it does not identify the store. Tables of format 1 lack it, and
+      // their IAM policy may deny access to it.
       found.has_lists = found.has_lists && state.ok();
       if (state.ok() || state.error().code != ErrorCode::kUnavailable) {
         continue;
@@ -337,14 +332,13 @@ Task<Result<Tables::Inspection>> Tables::Inspect() {
   }
   found.seal = ParseSeal(*record);
   found.sealed = !record->empty();
-  if (found.seal.format > Seal::kFormatMax) {
+  if (found.seal.format > Seal::kFormat) {
     co_return UnsupportedError("these tables were written by a newer release");
   }
   found.restored = used && found.seal.tables != found.ids;
-  if (!found.sealed && found.has_lists) {
+  if (!found.sealed && !used) {
     found.seal.format = Seal::kFormat;
-    found.seal.format_allowed = used ? 0 : Seal::kFormatMax;
-    found.seal.indexed = !used;
+    found.seal.indexed = true;
   }
   co_return found;
 }
@@ -386,6 +380,17 @@ Task<Result<Seal>> Tables::Claim(Inspection found, std::optional<Role> role) {
             : "this store has its own orders: `follow` needs a separate store");
   }
   co_return found.seal;
+}
+
+Task<Status> Tables::CheckBatchReads() {
+  const StoreRequest batch = BatchRead{Table::kStock, {ShardKey("any", 0).id}};
+  const Result<Record> read = co_await ReadFirst(batch);
+  if (!read.ok() && read.error().message.contains("AccessDeniedException")) {
+    co_return PermissionDeniedError("the IAM policy must allow dynamodb:BatchGetItem on " +
+                                    TableName(prefix_, Table::kStock) + ": " +
+                                    read.error().message);
+  }
+  co_return read.ok() ? Status() : read.error();
 }
 
 }  // namespace holdfast::orders

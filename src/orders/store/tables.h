@@ -13,9 +13,8 @@
 
 namespace holdfast::orders {
 
-// Returns a CloudFormation template of the tables, in JSON. Without `with_lists` it is the template
-// of release 98848d7, whose tables can only have format 1.
-std::string MakeCloudFormationTemplate(const std::string& prefix, bool with_lists);
+// Returns a CloudFormation template of the tables, in JSON.
+std::string MakeCloudFormationTemplate(const std::string& prefix);
 
 class Tables {
  public:
@@ -35,7 +34,7 @@ class Tables {
     // True if the tables hold records but are not the ones that were sealed. A restore creates new
     // tables, and they may contain partial transactions.
     bool restored = false;
-    bool has_lists = true;  // The table and the index that release 98848d7 lacked are usable.
+    bool has_lists = true;  // The table and the index that format 1 lacks are usable.
   };
   // Examines the tables. Returns kNotFound if a table of format 1 is missing, and
   // kUnsupported if they belong to another program or a newer release.
@@ -44,6 +43,9 @@ class Tables {
   // were restored or have another role, seals new ones, and returns the seal. Without a `role`, any
   // is accepted.
   Task<Result<Seal>> Claim(Inspection found, std::optional<Role> role);
+  // Fails if the IAM policy denies BatchGetItem. Only some requests read several shards at once, so
+  // a service would otherwise seem to work until an item runs low.
+  Task<Status> CheckBatchReads();
 
  private:
   struct TableState {

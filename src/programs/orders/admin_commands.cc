@@ -311,7 +311,7 @@ void AddStoreCommands(cli::CommandLine& line, const std::shared_ptr<AdminOptions
       line, options, "backup",
       "Write a consistent copy of the embedded store into a new folder on the service's host. The "
       "service keeps running.",
-      Purpose::kMaintain, RunBackup)
+      Purpose::kInspect, RunBackup)
       .Path("FOLDER", options->subject, "The folder to create; it can be used as a data directory")
       .Required()
       .Example("holdfast-orders backup /var/lib/holdfast-orders/backup-2026-01-31")
@@ -463,7 +463,6 @@ void AddAdminCommands(cli::CommandLine& line) {
           "ID, as shown by `list`. With --fail, `restored` stands for all operations on that list")
       .Required()
       .Flag("--resume", options->resume, "Try to finish the operation now")
-      .Flag("--go-on", options->resume, "Older name of --resume")
       .Flag("--fail", options->fail, "End the operation as FAILED, unless it commits first")
       .Flag("--resend", options->resend, "Send the refused events of this order again")
       .Text("--destination", options->destination,

@@ -74,8 +74,9 @@ int RunExport(const cli::Invocation& invocation, ExportFlags& flags) {
   }
   cli::PrintNotice(
       invocation.format,
-      fmt::format("exported {} {}{}", summary->entries, summary->entries == 1 ? "entry" : "entries",
-                  summary->sorted ? "" : ", unsorted; sorting by time needs `setup --upgrade`"),
+      fmt::format(
+          "exported {} {}{}", summary->entries, summary->entries == 1 ? "entry" : "entries",
+          summary->sorted ? "" : ", unsorted; `holdfast-orders setup` builds the list by time"),
       {{"entries", summary->entries}, {"sorted", summary->sorted}});
   return cli::kDone;
 }

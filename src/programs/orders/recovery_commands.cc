@@ -33,7 +33,7 @@ int RunRecovery(const cli::Invocation& invocation, const ServiceOptions& options
   }
   recovery.lost_history = recovery.lost_history || host.restored();
   recovery.accept_problems = options.accept;
-  const Result<Seal> seal = host.PrepareRecovery(recovery.lost_history, recovery.promote);
+  const Result<Seal> seal = host.PrepareRecovery();
   if (!seal.ok()) {
     return Fail(invocation, seal.error());
   }
@@ -63,7 +63,7 @@ int RunRecovery(const cli::Invocation& invocation, const ServiceOptions& options
   for (const std::string& doubt : doubts) {
     cli::PrintNotice("warning: the roll forward is incomplete, because " + doubt);
   }
-  // Scripts that recover from the files of an older release rely on exit code 0.
+  // Such events are no sign of a gap, so they do not change the exit code.
   if (events->unverified > 0) {
     cli::PrintNotice(
         "warning: some events do not say what they follow, as those of release 0.3.0, so a missing "

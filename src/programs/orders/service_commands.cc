@@ -4,12 +4,7 @@
 #include <algorithm>
 #include <filesystem>
 
-#include <fmt/core.h>
-
-#include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "orders/core/recovery.h"
-#include "orders/core/seal_access.h"
 #include "orders/server/service.h"
 
 namespace holdfast::orders {
@@ -50,51 +45,7 @@ int RunFollow(const cli::Invocation& invocation, const ServiceOptions& options, 
                      : Fail(invocation, counts.error());
 }
 
-Result<std::vector<std::string>> CreateTables(Config config) {
-  EventLoop loop;
-  const auto backend = OpenBackend(loop, config, true);
-  if (!backend.ok()) {
-    return backend.error();
-  }
-  Tables tables((*backend)->transport(), loop, config.tables);
-  return loop.Run(tables.Create());
-}
-
-// Carries out --upgrade and --lanes, and adds the result to `out`.
-Status ChangeLayout(const ServiceOptions& options, const Config& config, JsonOut& out) {
-  const auto host = ServiceHost::Open(config, ServiceHost::Purpose::kMaintain);
-  if (!host.ok()) {
-    return host.error();
-  }
-  StoreClient& store = (*host)->service().store();
-  Seal seal = store.seal();
-  seal.lanes = static_cast<std::int64_t>(options.lanes.value_or(seal.lanes));
-  if (seal.lanes < store.seal().lanes) {
-    return InvalidArgument(
-        "lanes", fmt::format("{} .. {}", store.seal().lanes, Seal::kLanesMax),
-        fmt::format("the store has {} lanes, and their number only grows", store.seal().lanes));
-  }
-  if (seal.format == 1 && !options.upgrade && seal.lanes != store.seal().lanes) {
-    return NeedsUpgrade("lanes", "--lanes");
-  }
-  const bool shared = config.store != "embedded";
-  if (options.upgrade) {
-    seal.format = std::max(seal.format, Seal::kFormat);
-    seal.format_allowed = Seal::kFormatMax;
-  }
-  seal.compress = shared && seal.format > 1;
-  Status status = (*host)->loop().Run(ChangeSeal(store, seal));
-  if (status.ok() && options.upgrade) {
-    const Duration settle =
-        shared ? config.service.retry_timeout + 2 * Seal::kRefreshEvery : Duration(0);
-    status = (*host)->loop().Run(Upgrade(store, settle));
-  }
-  out("format", store.seal().format)("lanes", store.seal().lanes);
-  return status;
-}
-
 int RunSetup(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
-  const bool changes_layout = options.upgrade || options.lanes.has_value();
   if (options.cloudformation && options.lanes.has_value()) {
     return Fail(
         invocation,
@@ -102,34 +53,30 @@ int RunSetup(const cli::Invocation& invocation, const ServiceOptions& options, C
                         "--lanes changes existing tables: run it after the stack is deployed"));
   }
   if (options.cloudformation) {
-    // A pipeline that deploys this output must not get a new index, and its cost, unasked.
-    if (!options.upgrade) {
-      log::Info(
-          "this template has the tables of format 1; add --upgrade for carts, counts and lists");
-    }
-    cli::PrintRaw(MakeCloudFormationTemplate(config.tables, options.upgrade));
+    cli::PrintRaw(MakeCloudFormationTemplate(config.tables));
     return cli::kDone;
   }
   if (const std::uint64_t lanes = options.lanes.value_or(Seal::kDefaultLanes);
       lanes < Seal::kDefaultLanes || lanes > Seal::kLanesMax) {
     return Fail(invocation, InvalidArgument("lanes", "8 .. 256", "lanes must be from 8 to 256"));
   }
-  const Result<std::vector<std::string>> created = CreateTables(config);
-  if (!created.ok()) {
-    return Fail(invocation, created.error());
+  const auto host = ServiceHost::Open(config, ServiceHost::Purpose::kSetUp);
+  const Status finished = host.ok() ? (*host)->FinishSetUp(options.lanes) : host.error();
+  if (!finished.ok()) {
+    return Fail(invocation, finished.error());
   }
   std::vector<Verbatim> tables;
   std::vector<Verbatim> lists;
   for (const Table table : kTables) {
     const std::string name = TableName(config.tables, table);
-    const bool is_new = std::count(created->begin(), created->end(), name) > 0;
+    const bool is_new = std::ranges::contains((*host)->created_tables(), name);
     (table == Table::kMovements ? lists : tables)
         .push_back(JsonOut()("table", name)("created", is_new).Nested());
   }
+  const Seal& seal = (*host)->service().store().seal();
   JsonOut out;
-  out("tables", tables)("index_tables", lists);
-  const Status changed = changes_layout ? ChangeLayout(options, config, out) : Status();
-  return changed.ok() ? Show(invocation, out.Take()) : Fail(invocation, changed.error());
+  out("tables", tables)("index_tables", lists)("format", seal.format)("lanes", seal.lanes);
+  return Show(invocation, out.Take());
 }
 
 }  // namespace
@@ -224,13 +171,11 @@ void AddServiceCommands(cli::CommandLine& line) {
           "its .toml file"))
       .Example("holdfast-orders follow --data-dir mirror")
       .Exits({cli::kDamaged, cli::kNotAcquired});
-  add("setup", "Create any missing tables and indexes.", {Group::kStore}, RunSetup)
+  add("setup", "Create any missing tables and indexes, and upgrade the store.", {Group::kStore},
+      RunSetup)
       .Flag("--cloudformation", options->cloudformation,
             "Print a CloudFormation template instead of creating the tables")
-      .Flag("--upgrade", options->upgrade,
-            "Allow all features of this release, once all instances run it. Tables of format 1 are "
-            "raised to format 2 at once, and to format 3 when a feature first needs it. With "
-            "--cloudformation, include the table and the index that format 2 needs")
+      .Flag("--upgrade", options->upgrade, "")
       .Number("--lanes", options->lanes,
               "Number of partitions of each index, from 8 to 256. It can only grow (8)")
       .Example("holdfast-orders setup --store dynamodb --region eu-west-1")

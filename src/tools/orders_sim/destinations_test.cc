@@ -110,7 +110,19 @@ TEST_F(SeveralDestinations, OneDestinationLeavesNoTraceInTheStore) {
   EXPECT_EQ(a.received.size(), 1U);
   EXPECT_TRUE(intercepted.empty());
   EXPECT_TRUE(store.Peek(DestinationsKey()).empty());
-  EXPECT_EQ(ParseSeal(store.Peek(SealKey())).format, 2);
+}
+
+TEST_F(SeveralDestinations, EventsWaitWhileAllOfThemAreDropped) {
+  Start("ab");
+  Drop("a");
+  Drop("b");
+  const std::string order = Reserve();
+  env.Advance(Seconds(5));
+  EXPECT_EQ(EventsOf(a, order), Ids());
+  EXPECT_EQ(ReadBacklog().destinations.at(0).state, DestinationBacklog::State::kUnregistered);
+  Start("ab");
+  EXPECT_EQ(EventsOf(a, order), Ids{order + "/1"});
+  EXPECT_EQ(EventsOf(b, order), Ids{order + "/1"});
 }
 
 TEST_F(SeveralDestinations, TheLastOneLeftGetsItsBacklogBeforeLaterEvents) {

@@ -20,9 +20,7 @@ TEST_F(ItemRemoval, ItWritesOffEveryShardAndAReceiptCreatesTheItemAgain) {
   EXPECT_EQ(
       Try({.kind = Kind::kCount, .currency = "USD", .item = "rope", .quantity = 7, .shards = 3}),
       "");
-  EXPECT_EQ(service->store().seal().format, 2);
   EXPECT_EQ(Try(removal), "");
-  EXPECT_EQ(service->store().seal().format, 3);
   EXPECT_TRUE(env.Run(service->checker().Check())->items.empty());
   EXPECT_EQ(Submit("a", RopeOrder()).code, Code::kInvalid);
   EXPECT_EQ(Submit("b", removal).code, Code::kInvalid);

@@ -200,7 +200,6 @@ TEST_F(Recovery, AMirrorTakesARemovalAndANewItemInEitherOrder) {
     EXPECT_EQ(Mirrored(event), "applied");
   }
   EXPECT_EQ(removed.schema_version, 3);
-  EXPECT_EQ(ParseSeal(mirror_store.Peek(SealKey())).format, 3);
   EXPECT_EQ(ToJson(ParseItem("rope", mirror_store.Peek(ShardKey("rope", 0)))),
             R"({"name":"rope","shards":1,"revision":2})");
   checker.ExpectCopy(mirror_store, "the mirror has the new item");
@@ -295,15 +294,6 @@ TEST_F(Recovery, APromotionReportsASaleWhoseReceiptIsLost) {
   const KeyedRequest count{"shop", "c", {.kind = Kind::kCount, .item = "rope", .quantity = 3}};
   EXPECT_EQ(env.Run(mirror.operations().Submit(count)).operation.state, State::kCommitted);
   EXPECT_TRUE(env.Run(mirror.checker().Check())->balanced);
-}
-
-TEST_F(Recovery, InFormat1AKeyIsStoredAsTheReleaseReadsIt) {
-  service.emplace(Settings{.seal = {.format = 1}}, *this, env);
-  Receive(5);
-  const KeyedRequest keyed{"shop", "k", RopeOrder(), "", R"("k";v=1)"};
-  EXPECT_EQ(env.Run(service->operations().Submit(keyed)).operation.key, keyed.released_key);
-  service.emplace(Settings(), *this, env);
-  EXPECT_TRUE(env.Run(service->operations().Submit(keyed)).replayed);
 }
 
 TEST_F(Recovery, AnOldEntryThatNoRecordHoldsIsDroppedOnlyOnRequest) {

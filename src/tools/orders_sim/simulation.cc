@@ -49,10 +49,7 @@ Settings MakeSettings(VirtualEnvironment& env) {
   if (env.OneIn(4)) {
     settings.retain_operations = settings.retain_events = settings.retain_audit = Seconds(15);
   }
-  if (env.OneIn(6)) {
-    settings.seal = {.format = 1, .indexed = false};
-  }
-  settings.seal.compress = settings.seal.format > 1 && !settings.single_commit;
+  settings.seal.compress = !settings.single_commit;
   return settings;
 }
 
@@ -259,16 +256,13 @@ Task<> Simulation::RunOperator(OrderService& service, Key open) {
   co_return Done();
 }
 
-// An operator who upgrades the tables, resumes expiry, or sends all events again.
+// An operator who resumes expiry, or sends all events again.
 Task<> Simulation::Administer(OrderService& service) {
   StoreClient& store = service.store();
-  Status status;
-  if (!store.seal().indexed) {
-    status = co_await Upgrade(store, kLongestDelay + settings_.retry_timeout);
-    result_.counts["upgrades"] += status.ok() ? 1 : 0;
-  } else if (store.seal().expiry_paused) {
+  if (store.seal().expiry_paused) {
     const SealDecision resume{SealDecision::Action::kResumeExpiry, "operator sim", "a whim"};
-    status = co_await CarryOutSealDecision(store, service.audit(), resume);
+    [[maybe_unused]] const Status resumed =
+        co_await CarryOutSealDecision(store, service.audit(), resume);
   } else {
     ListQuery query{.limit = 40};
     do {
@@ -406,8 +400,7 @@ void Simulation::ReplaceHome(bool promote) {
       home_->store.Poke(key, record);
     }
   }
-  RecoveryOptions options{ParseSeal(home_->store.Peek(SealKey())), true, promote, true};
-  options.seal.format = std::max(options.seal.format, Seal::kFormat);
+  const RecoveryOptions options{ParseSeal(home_->store.Peek(SealKey())), true, promote, true};
   OrderService service({.seal = options.seal}, home_->store, env_);
   if (rolls_forward) {
     RollForward(service);
@@ -514,7 +507,7 @@ void Simulation::RunWithoutFaults() {
   if (service.store().seal().expiry_paused) {
     AwaitNewReservations();
   }
-  while (!service.store().seal().indexed || service.store().seal().expiry_paused) {
+  while (service.store().seal().expiry_paused) {
     env_.Run(Administer(service));
   }
   env_.Advance(2 * Seal::kRefreshEvery);

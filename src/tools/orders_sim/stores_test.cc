@@ -56,29 +56,6 @@ TEST(DynamoResponses, ABatchNamesWhatItHasLeftOut) {
   }
 }
 
-TEST(DynamoStore, ReadsOneByOneIfThePolicyLacksBatches) {
-  struct OldPolicy : DynamoTransport {
-    Task<DynamoResponse> Call(DynamoRequest request) override {
-      if (request.operation == "BatchGetItem") {
-        ++denied;
-        co_return DynamoResponse{400, R"({"__type":"x#AccessDeniedException"})"};
-      }
-      const bool exists = request.body.find("rope/1") != std::string::npos;
-      co_return DynamoResponse{200, exists ? R"({"Item":{"pk":{"S":"rope/1"}}})" : "{}"};
-    }
-    int denied = 0;
-  } transport;
-  log::SetLevel(log::Level::kNone);
-  DynamoStore store(transport, "t");
-  const StoreRequest batch = BatchRead{Table::kStock, {"rope/0", "rope/1"}};
-  for (int i = 0; i < 2; ++i) {
-    const StoreResponse response = store.Send(batch).Take();
-    EXPECT_EQ(response.status, StoreStatus::kDone);
-    EXPECT_EQ(response.records.size(), 1U);
-  }
-  EXPECT_EQ(transport.denied, 1);
-}
-
 // The test plays the background thread, so it controls when and how each commit ends.
 class BackgroundCommit : public ::testing::Test {
  public:

@@ -33,7 +33,7 @@ class Workload {
   const std::int64_t quantity_max_ = env_.OneIn(3) ? 1 : 4;
   const bool counts_often_ = env_.OneIn(4);
   const bool removes_items_ = env_.OneIn(4);
-  // Whether requests refund amounts, keep fees and share discounts, all of which need format 3.
+  // Whether requests refund amounts, keep fees and share discounts.
   const bool refunds_vary_ = env_.OneIn(2);
   std::vector<Order> orders_;
 };

@@ -236,7 +236,7 @@ class Tls(Case):
         protection = (*self.tls(), *self.identities())
         mirror = f"https://127.0.0.1:{self.follow(*protection).port}"
         api = self.serve(*protection, "--events", mirror + "/v1/events", "--events-ca", self.path("ca.pem"),
-                         "--events-token-file", self.path("till"), "--look-every", "50ms")
+                         "--events-token-file", self.path("till"), "--poll-interval", "50ms")
         home, root = f"https://127.0.0.1:{api.port}", {"headers": by("root"), "tls": self.trust()}
         self.commit(*RECEIPT, **root)
         harness.wait_until(lambda: api.get("/v1/status", **root).json["unsent"] == 0, api.logged)
@@ -267,7 +267,7 @@ class Process(Case):
     def test_errors_in_the_file_are_named(self):
         identity = "[[identity]]\nname = 'till'\n"
         self.write("short", "abc")
-        for text, named in (("patiense = '1s'", "did you mean patience"), ("patience = 8", "unit"),
+        for text, named in (("retry_timout = '1s'", "did you mean retry_timeout"), ("retry_timeout = 8", "unit"),
                             ("check_every = '1us'", "1ms"), ("retry_timeout = '31d'", "1ms .. 720h"),
                             ("shards = 65", "1 .. 64"), ("store = 'postgres'", "embedded or dynamodb"),
                             ("\nhold = 15m", "c.toml:2"), ("give_up_after = '1s'", "give-up-after"),
@@ -303,7 +303,7 @@ class Process(Case):
         self.assert_read("/v1/items/rope", available=200)
 
     def test_sigterm_lets_an_open_request_be_answered(self):
-        api = self.serve("--faults", "drop=100%", "--patience", "1s")
+        api = self.serve("--faults", "drop=100%", "--retry-timeout", "1s")
         trace = f"00-{'a' * 32}-{'b' * 16}-01"
         with concurrent.futures.ThreadPoolExecutor() as pool:
             reply = pool.submit(api.post, *RECEIPT, headers={"traceparent": trace})

@@ -75,7 +75,7 @@ class Documents(openapi.TestCase):
 class WithRope(openapi.TestCase):
     def setUp(self):
         super().setUp()
-        self.serve("--look-every", "50ms")
+        self.serve("--poll-interval", "50ms")
         self.receive("rope", 100, currency="EUR")
 
     def tearDown(self):
@@ -141,7 +141,7 @@ class Keys(WithRope):
         self.assert_read("/v1/items/rope", sold=1)
 
     def test_202_ends_without_the_caller(self):
-        self.api.restart("--faults", "in-progress=100%", "--patience", "20ms")
+        self.api.restart("--faults", "in-progress=100%", "--retry-timeout", "20ms")
         reply = self.api.post("/v1/orders", order("rope"), "k")
         operation = self.assert_reply(reply, 202, kind="buy")["operation"]
         self.assertEqual(1, self.api.metric("unknown_outcomes_total"))
@@ -163,12 +163,12 @@ class Keys(WithRope):
         self.assert_reply(self.api.get("/v1/orders/" + operation), 404)
 
     def test_504_is_resolved_by_a_retry_with_the_same_key(self):
-        self.api.restart("--faults", "drop=100%", "--patience", "20ms")
+        self.api.restart("--faults", "drop=100%", "--retry-timeout", "20ms")
         self.assert_reply(self.api.post("/v1/orders", order("rope"), "k"), 504, reason="UNKNOWN_OUTCOME", state=None)
         self.assert_reply(self.api.get("/v1/items/rope"), 503)
         self.assert_read("/healthz")
         self.assertIn("\nholdfast_orders_store_up 0\n", self.api.get("/metrics").text)
-        self.api.restart("--faults", "drop-after=100%", "--patience", "20ms")
+        self.api.restart("--faults", "drop-after=100%", "--retry-timeout", "20ms")
         self.assert_reply(self.api.post("/v1/orders", order("rope"), "k"), 504)
         self.api.restart("--reconcile-after", "1ms")
         self.commit("/v1/orders", order("rope"), key="k")
@@ -217,7 +217,7 @@ class Orders(WithRope):
 
     def test_a_late_confirmation_fails_before_the_reconciler_has_looked(self):
         self.api.kill()
-        self.serve("--look-every", "1h", "--hold", "1ms")
+        self.serve("--poll-interval", "1h", "--hold", "1ms")
         held, _ = (self.commit("/v1/reservations", order("rope")) for _ in range(2))
         harness.wait_until(lambda: self.api.post("/v1/reconcile", {"dry_run": True}).json["count"] == 2, "both due")
         self.assert_reply(self.api.post(f"/v1/reservations/{held}/confirm"), 422, reason="EXPIRED")

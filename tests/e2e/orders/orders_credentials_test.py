@@ -164,7 +164,7 @@ class Case(orders.TestCase):
         self.assertIn(text, done.stdout)
 
     def serve(self, *words, env=None):
-        return self.service("serve", "--store", "dynamodb", "--log-level", "debug", "--look-every", "10m", *words,
+        return self.service("serve", "--store", "dynamodb", "--log-level", "debug", "--poll-interval", "10m", *words,
                             env=env)
 
     def await_signer(self, service, signer):

@@ -56,7 +56,7 @@ class Embedded(Case):
         self.assertEqual(13, len(self.events_in("events")))
         self.assert_has(self.tool("compare", self.api.url, mirror.url), equal=True, same=13)
         self.assert_has(self.admin("check"), balanced=True, events=13, unsent=13)
-        self.assert_read("/v1/status", format=3, unsent=13)
+        self.assert_read("/v1/status", unsent=13)
         self.assertEqual([13, 0, 13], [self.api.metric("unsent_events"),
                                        self.api.metric("destination_lag_seconds", destination="file"),
                                        self.api.metric("destination_unsent_events", destination="webhook")])
@@ -97,7 +97,6 @@ class Embedded(Case):
         self.api.restart(*self.events)
         self.full_order()
         self.until_sent()
-        self.assert_read("/v1/status", format=2)
         mirror = self.follow()
         self.api.restart(*self.events, "--events", mirror.url + "/v1/events")
         self.assertIn("are mirror, webhook",
@@ -141,7 +140,6 @@ class Embedded(Case):
             self.assertEqual(410, self.hook.calls[-1].status)
             self.assert_has(self.assert_read("/v1/lists/attention", count=1)["rows"][0], id="webhook", state="STOPPED")
             self.assertIn("resume-destination` destination=webhook", self.api.logged())
-            self.assert_read("/v1/status", format=3 if others else 2)
             self.assert_reply(self.api.post("/v1/destinations/webhook/resume", {"reason": "it is back"}))
             self.until_sent()
             self.assert_whole(self.hook, [order_id])
@@ -189,31 +187,6 @@ class SharedTables(Case):
         for name in ("webhook", "mirror"):
             self.admin("drop-destination", name, "--reason", "measured")
         self.assertEqual([20, 31, 36, 20], [*units, self.write_units_of_orders()])
-
-    def test_tables_that_an_older_release_may_share_deliver_in_lockstep_until_the_upgrade(self):
-        self.instance().kill()
-        dynamodb_model.call(self.store, "UpdateItem", TableName="holdfast-audit",
-                            Key={"pk": {"S": "store"}, "sk": {"S": "seal"}}, UpdateExpression="REMOVE format_allowed")
-        self.api = self.instance(*self.events, *self.file)
-        self.receive("rope", 100)
-        self.until_sent()
-        self.assertIn("setup --upgrade", self.api.logged())
-        self.assertIn("setup --upgrade",
-                      self.admin("replay", "--destination", "file", "--reason", "r", code=64)["error"]["message"])
-        self.hook.answer = lambda event: 503
-        self.hook.fields = lambda: {"Retry-After": "600"}
-        order_id = self.full_order()
-        self.until_destinations(file=("ACTIVE", 3), webhook=("ACTIVE", 3))
-        harness.wait_until(lambda: self.hook.calls[-1].status == 503, "the webhook asks for a pause")
-        self.commit("/v1/orders", order("rope"))  # Its event waits for the end of that pause.
-        self.assert_read("/v1/status", format=2)
-        self.tool("setup", "--upgrade", *self.tables_flags, "--config", self.write("c.toml", "retry_timeout = '1s'"))
-        harness.wait_until(lambda: "buy" in [event["type"] for event in self.events_in("events")], "the file goes on")
-        self.hook.answer = lambda event: 200
-        self.api.restart()
-        self.until_sent()
-        self.assert_whole(self.hook, [order_id])
-        self.assertEqual(5, len({event["id"] for event in self.events_in("events")}))
 
     def test_a_repair_finds_the_destinations_that_the_audit_table_has_lost(self):
         self.hook.answer = lambda event: 500

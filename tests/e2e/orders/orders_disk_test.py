@@ -20,7 +20,8 @@ class Disk(orders.TestCase):
         disk = self.path("disk")
         os.mkdir(disk)
         self.enterContext(harness.mounted(disk, "-t", "tmpfs", "-o", "size=16m", "none"))
-        service = self.service("serve", "--data-dir", disk + "/data", "--patience", "500ms", "--reconcile-after", "1s")
+        service = self.service("serve", "--data-dir", disk + "/data", "--retry-timeout", "500ms",
+                               "--reconcile-after", "1s")
         service.post("/v1/items/rope/receipts", {"quantity": 100000})
         with open(disk + "/filler", "wb", buffering=0) as filler, self.assertRaises(OSError):
             while filler.write(bytes(4096)):

@@ -16,7 +16,7 @@ TABLES = ("operations", "stock", "orders", "ledger", "events", "audit")
 TRANSACT = "TransactWriteItems"
 TRACEPARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 # With these settings the store gets only the requests that the test causes, even on a slow machine.
-QUIET_SETTINGS = {"store_timeout": "25s", "patience": "25s", "reconcile_after": "10m", "look_every": "10m"}
+QUIET_SETTINGS = {"store_timeout": "25s", "retry_timeout": "25s", "reconcile_after": "10m", "poll_interval": "10m"}
 
 
 class Checker(harness.TestCase):
@@ -120,14 +120,13 @@ class Requests(OnDynamoDb):
         for exchange in self.proxy.seen("CreateTable") + self.proxy.seen("UpdateTimeToLive"):
             sent.setdefault(exchange.request["TableName"], {}).update(exchange.request)
         self.proxy.exchanges.clear()
-        resources = self.tool("setup", "--cloudformation", "--upgrade", *self.options)["Resources"].values()
+        resources = self.tool("setup", "--cloudformation", *self.options)["Resources"].values()
         self.assertCountEqual(sent.values(), [resource["Properties"] for resource in resources])
         self.assertEqual({"AWS::DynamoDB::Table"}, {resource["Type"] for resource in resources})
-        self.assertCountEqual(TABLES, self.tool("setup", "--cloudformation", *self.options)["Resources"])
         self.assertEqual([], self.proxy.exchanges)
 
     def test_all_kinds_of_operations_and_all_that_the_adapter_sends(self):
-        service = self.stocked_service(10, events=self.path("events"), look_every="300ms")
+        service = self.stocked_service(10, events=self.path("events"), poll_interval="300ms")
         self.commit(service, "/v1/reservations", orders.order("rope", hold_seconds=1))
         self.commit(service, "/v1/items/rope/adjustments", {"quantity": -1, "note": 'naß "#pk" \\ :v0 🪢'})
         sold = self.commit(service)
@@ -168,7 +167,7 @@ class Requests(OnDynamoDb):
         page = (REPOSITORY / "docs/operating/orders.md").read_text("utf-8")
         rows = re.findall(r"^\| `(\w+)` \| (\d+) \| (\d+) \|", page, re.M)
         self.assertEqual(["begin", "commit", "mark"], [row[0] for row in rows])
-        settings = {"events": self.path("events"), "look_every": "200ms"}
+        settings = {"events": self.path("events"), "poll_interval": "200ms"}
         first = self.stocked_service(**settings)
         harness.wait_until(lambda: first.metric("unsent_events") == 0, "the receipt's event is marked")
         first.kill()
@@ -304,7 +303,7 @@ class Faults(OnDynamoDb):
 
         self.tool("setup", *self.options)
         self.put("holdfast-ledger", receipt)
-        self.tool("resolve", operation, "--go-on", "--reason", "the table is back", "--server", service.url)
+        self.tool("resolve", operation, "--resume", "--reason", "the table is back", "--server", service.url)
         self.assertEqual([], self.tool("list", "--server", service.url)["rows"])
         self.assert_sold(service, 1)
 
@@ -353,7 +352,7 @@ class Consistency(OnDynamoDb):
     def test_compare_finds_doubled_and_different(self):
         self.tool("setup", *self.options, "--tables", "mirror")
         mirror = self.service("follow", *self.options, "--tables", "mirror")
-        home = self.stocked_service(events=f"{mirror.url}/v1/events", look_every="200ms")
+        home = self.stocked_service(events=f"{mirror.url}/v1/events", poll_interval="200ms")
         sold = self.commit(home)
         harness.wait_until(lambda: home.metric("unsent_events") == 0, "the mirror has all")
         self.assertEqual(2, self.tool("compare", home.url, mirror.url)["same"])
@@ -389,7 +388,7 @@ class TwoServices(OnDynamoDb):
         return holdfast, first, second
 
     def test_the_other_finishes_what_a_killed_leader_began(self):
-        _, first, second = self.pair(look_every="300ms", reconcile_after="1s")
+        _, first, second = self.pair(poll_interval="300ms", reconcile_after="1s")
         self.proxy.once["PutItem"] = lambda _: first.kill()
         with self.assertRaises(ConnectionError):
             self.commit(first, key="orphan")
@@ -400,7 +399,7 @@ class TwoServices(OnDynamoDb):
         self.assert_sold(second, 1)
 
     def test_work_goes_on_without_holdfast(self):
-        holdfast, first, second = self.pair(look_every="300ms", queue="rope", events=self.path("events"))
+        holdfast, first, second = self.pair(poll_interval="300ms", queue="rope", events=self.path("events"))
         holdfast.kill()
         first.kill()
         sold = self.commit(second)

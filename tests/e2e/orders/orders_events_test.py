@@ -52,7 +52,7 @@ class Webhook(http.server.HTTPServer):
 
 class Case(openapi.TestCase):
     def start_stocked(self, *words):
-        self.serve("--look-every", "20ms", *words)
+        self.serve("--poll-interval", "20ms", *words)
         return self.receive("rope", 100)
 
     def full_order(self):
@@ -261,7 +261,7 @@ class ToMirror(Case):
     def test_a_mirror_catches_up_answers_reads_and_sells_nothing(self):
         mirror = self.follow()
         self.start_stocked("--events", mirror.url + "/v1/events")
-        mirror.restart("--faults", "drop-after=100%", "--patience", "1ms")
+        mirror.restart("--faults", "drop-after=100%", "--retry-timeout", "1ms")
         order_id, sold = self.full_order(), self.commit("/v1/orders", order("rope"))
         self.receive("rope", 8, shards=4)
         mirror.restart()
@@ -328,7 +328,7 @@ class ToMirror(Case):
 class Tools(Case):
     def setUp(self):
         super().setUp()
-        self.serve("--look-every", "1h", "--hold", "1ms")
+        self.serve("--poll-interval", "1h", "--hold", "1ms")
         self.receive("rope", 100)
 
     def test_through_a_service(self):

@@ -81,7 +81,7 @@ class Live(Case):
         self.proxy = dynamodb_model.checked_store(self)
         options = ("--store", "dynamodb", "--endpoint", self.proxy.url, "--store-timeout", "25s")
         self.tool("setup", *options)
-        self.api = self.service("serve", *options, "--events", self.path("events"), "--look-every", "300ms")
+        self.api = self.service("serve", *options, "--events", self.path("events"), "--poll-interval", "300ms")
 
     def meet_a_conflict_and_a_throttle(self):
         def throttle(exchange):  # the store has no fault that throttles a single record

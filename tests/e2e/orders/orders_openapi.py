@@ -118,7 +118,7 @@ class TestCase(orders.TestCase):
         begun = {}
 
         def enough():
-            self.api.restart("--faults", "in-progress=100%", "--patience", "20ms", "--reconcile-after", "30m")
+            self.api.restart("--faults", "in-progress=100%", "--retry-timeout", "20ms", "--reconcile-after", "30m")
             for key in [next(orders.KEYS) for _ in range(count + 1)]:
                 begun[key] = self.api.post("/v1/orders", orders.order("rope"), key).json.get("operation")
             self.api.restart("--reconcile-after", "30m")

@@ -1,4 +1,4 @@
-"""Tests backups, restores, promotions and upgrades of `holdfast-orders`.
+"""Tests backups, restores and promotions of `holdfast-orders`.
 
 The usual path through each is in docs/operating/orders-recovery.md, whose commands are run as a test too.
 """
@@ -19,7 +19,7 @@ from lib import harness
 from lib import orders
 from lib.orders import order
 
-RELEASED_TABLES = ("operations", "stock", "orders", "ledger", "events", "audit")
+BACKED_UP_TABLES = ("operations", "stock", "orders", "ledger", "events", "audit")
 FAST = ("--poll-interval", "50ms")
 SLOW = ("--poll-interval", "10m")  # Nothing expires unless the test runs `reconcile`.
 REASON = ("--reason", "a test")
@@ -111,7 +111,7 @@ class Case(orders.TestCase):
 
     def assert_restored(self, service):
         found = status(service)
-        self.assertEqual(("home", True, 2), (found["role"], found["expiry_paused"], found["format"]))
+        self.assertEqual(("home", True, 3), (found["role"], found["expiry_paused"], found["format"]))
         self.assertGreater(found["epoch"], 0)
 
 
@@ -199,7 +199,6 @@ class Backups(Case):
         self.assertEqual({"failed": 2, "committed": 0}, self.tool("resolve", "restored", "--fail", *server, *REASON))
         self.assertEqual("GIVEN_UP", restored.post("/v1/orders", order("lamp"), key="failed").json["reason"])
         self.assertEqual(([], 2), (self.restored_keys(restored), restored.get("/v1/items/lamp").json["sold"]))
-        self.assertEqual(2, status(restored)["format"])
 
     def lose_an_order_and_restore_in_place(self, restart):
         """Copies a backup over the files of the live folder, as `cp -r backup/. home` does."""
@@ -422,25 +421,7 @@ class OnDynamoDb(Case):
         return dynamodb_model.call(self.store, operation, **request)
 
     def snapshot(self):
-        return {table: self.call("Scan", TableName=f"holdfast-{table}")["Items"] for table in RELEASED_TABLES}
-
-    def create_released_tables(self, prefix):
-        """Creates the six tables of release 98848d7, whose ledger has no index, and returns their ids."""
-        resources = self.tool("setup", "--cloudformation", *self.options, "--tables", prefix)["Resources"]
-        ids = []
-        for table in RELEASED_TABLES:
-            definition = resources[table]["Properties"]
-            definition.pop("TimeToLiveSpecification", None)
-            ids.append(self.call("CreateTable", **definition)["TableDescription"]["TableId"])
-        return ids
-
-    def released_store(self):
-        """Creates tables as a service of release 98848d7 leaves them, and returns the options that select them."""
-        ids = "".join(one + " " for one in self.create_released_tables("released"))
-        self.call("PutItem", TableName="released-audit", Item={
-            "pk": {"S": "store"}, "sk": {"S": "seal"}, "format": {"N": "1"}, "role": {"S": "home"},
-            "tables": {"S": ids}})
-        return "--tables", "released"
+        return {table: self.call("Scan", TableName=f"holdfast-{table}")["Items"] for table in BACKED_UP_TABLES}
 
     def restore(self, snapshot):
         """Restores the tables but `movements` under a new prefix, and returns the options that select them."""
@@ -512,21 +493,6 @@ class OnDynamoDb(Case):
         self.assertIn(sold, ledger(restored))
         self.assert_balanced(restored)
 
-    def test_tables_of_format_2_get_format_3_only_after_an_upgrade(self):
-        home = self.instance()
-        self.stock(home)
-        home.stop()
-        # Release 0.2.0 does not write this attribute.
-        self.call("UpdateItem", TableName="holdfast-audit", Key={"pk": {"S": "store"}, "sk": {"S": "seal"}},
-                  UpdateExpression="REMOVE format_allowed")
-        home.start()
-        refusal = self.tool("remove", "rope", "--server", home.url, code=64)
-        self.assertIn("setup --upgrade", refusal["error"]["message"])
-        self.assertEqual(2, self.tool("setup", "--upgrade", *self.options)["format"])
-        harness.wait_until(lambda: home.post("/v1/items/rope/remove", {}).status == 200, "the removal")
-        self.assertEqual(3, status(home)["format"])
-        self.assertEqual(3, self.tool("setup", "--upgrade", *self.options)["format"])
-
     def test_repair_begins_an_epoch_only_in_restored_tables(self):
         home = self.instance()
         self.stock(home)
@@ -548,27 +514,6 @@ class OnDynamoDb(Case):
         self.assertEqual(set(entries), {event["payload"]["operation"] for event in self.events("events")})
         for lanes, cause in (("16", "only grows"), ("7", "8 to 256"), ("257", "8 to 256")):
             self.assertIn(cause, self.tool("setup", *self.options, "--lanes", lanes, code=64)["error"]["message"])
-
-    def test_released_tables_are_upgraded_while_a_service_runs(self):
-        tables = self.released_store()
-        home = self.instance(*tables)
-        entries = [self.stock(home)]
-        for reply in (home.get("/v1/ledger?since=2020-01-01"), home.post("/v1/items/rope/counts", {"quantity": 1})):
-            self.assertEqual(400, reply.status, reply)
-            self.assertIn("setup --upgrade", reply.text)
-        refusal = self.tool("setup", *self.options, *tables, "--lanes", "16", code=64)
-        self.assertIn("setup --upgrade", refusal["error"]["message"])
-        self.assertEqual(1, status(home)["format"])
-        # The upgrade waits for operations that were planned in format 1, for as long as they are retried.
-        pathlib.Path(self.path("setup.toml")).write_text("retry_timeout = '1s'\n", "utf-8")
-        with self.load(home) as committed:
-            self.tool("setup", "--upgrade", *self.options, *tables, "--config", self.path("setup.toml"))
-        harness.wait_until(lambda: home.get("/v1/ledger?since=2020-01-01").status == 200, "the service uses the lists")
-        for query in ("item=rope&since=2020-01-01", "since=2020-01-01"):
-            self.assertCountEqual(entries + committed, listed(home, f"/v1/ledger?{query}&limit=100"))
-        self.assertEqual((2, 0), (status(home)["format"], status(home)["epoch"]))
-        self.commit(home, "/v1/items/rope/counts", {"quantity": 1})
-        self.assert_balanced(home)
 
 
 if __name__ == "__main__":
