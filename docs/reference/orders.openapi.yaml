@@ -679,7 +679,7 @@ components:
         currency: {type: string}
         total: {type: integer, format: int64, minimum: 0, description: The sum of lines and charges. Refunds do not reduce it}
         refunded:
-          description: The sum of the refunds. If the whole order was refunded in one step, ledger entries of format 1 or of release 0.3.0 lack it
+          description: The sum of the refunds. If the whole order was refunded in one step, its ledger entry may lack it
           type: integer
           format: int64
         allowance: {type: integer, format: int64, description: "The part of the refunds that was paid without goods, and that no return has used up"}
