@@ -482,14 +482,13 @@ TEST_F(BehindAgent, AWatchMissesNothingOverABrokenLink) {
   EXPECT_THAT(seen, ElementsAre(core::EventKind::kGranted, core::EventKind::kEnded));
 }
 
-TEST_F(BehindAgent, AnAgentThatIsOlderThanTheServiceServesNothing) {
-  EXPECT_TRUE(Get<core::FeatureLevelSet>("direct", core::SetFeatureLevel{3}).accepted);
+TEST_F(BehindAgent, AnAgentThatIsTooOldServesNothing) {
   sessions::Options options;
-  options.level = 2;
+  options.level = core::kFeatureLevelMin - 1;
   Start(options);
   const auto error = Get<Error>("a", MakeAcquire("a"));
   EXPECT_EQ(error.code, ErrorCode::kUnsupported);
-  EXPECT_THAT(error.message, HasSubstr("the agent is older than the service"));
+  EXPECT_THAT(error.message, HasSubstr("runs a release older than 0.4.0"));
   EXPECT_EQ(Holder(), "nobody");
 }
 
@@ -689,10 +688,6 @@ class SharingBehindAgent : public PolicyBehindAgent {
  protected:
   static constexpr std::uint32_t kLimit = 2;
 
-  SharingBehindAgent() {
-    Get<core::FeatureLevelSet>("direct", core::SetFeatureLevel{core::kSharedLocksLevel});
-  }
-
   core::Acquire MakeShared(const std::string& owner, Duration wait = {}) {
     core::Acquire acquire = MakeAcquire(owner, Seconds(10), wait);
     acquire.share = core::Share{.limit = kLimit};
@@ -831,19 +826,6 @@ TEST_F(SharingBehindAgent, TheLeaderCacheNeverShowsASharedHolder) {
     }
   }
   EXPECT_EQ(agent_->GetStats().cached_reads, 2U);
-}
-
-TEST_F(SharingBehindAgent, AReleasedAgentSeesTheOldestHolder) {
-  sessions::Options options;
-  options.level = core::kSharedLocksLevel - 1;
-  Start(options);
-  const core::Token oldest = TakeSlot("direct").token;
-  TakeSlot("direct");
-  const auto view = Get<core::ResourceView>("a", core::Describe{"default", "r"});
-  ASSERT_NE(view.holder, nullptr);
-  EXPECT_EQ(view.holder->token, oldest);
-  EXPECT_EQ(view.AddedFieldsLevel(), 0U);
-  EXPECT_EQ(Get<core::Refused>("a", MakeAcquire("a")).AddedFieldsLevel(), 0U);
 }
 
 }  // namespace

@@ -236,21 +236,17 @@ TEST(Member, AStalledEtcdGetsAnAppendOnceAndDelaysItNoLongerThanItStalls) {
   }
 }
 
-TEST(Member, BatchesAreCompressedOnlyOnceTheFeatureLevelAllowsIt) {
+TEST(Member, BatchesAreCompressed) {
   sim::Cluster cluster(8, 2);
   StartAll(cluster, 2);
-  std::uint64_t tag = 0;
-  for (const std::uint32_t level : {core::kCompactStorageLevel - 1, core::kCompactStorageLevel}) {
-    ASSERT_TRUE(cluster.Propose(++tag, {"admin", "", core::SetFeatureLevel{level}}));
-    cluster.RunFor(Seconds(1));
-    const std::uint64_t before = cluster.member(cluster.Leader()).Look().appended_bytes;
-    core::Command command = AcquireOf(std::to_string(level), std::to_string(level));
-    std::get<core::Acquire>(command.body).metadata = {{"k", std::string(1000, 'v')}};
-    ASSERT_TRUE(cluster.Propose(++tag, command));
-    cluster.RunFor(Seconds(1));
-    const std::uint64_t bytes = cluster.member(cluster.Leader()).Look().appended_bytes - before;
-    EXPECT_EQ(bytes < 1000, level == core::kCompactStorageLevel) << bytes;
-  }
+  cluster.RunFor(Seconds(1));
+  const std::uint64_t before = cluster.member(cluster.Leader()).Look().appended_bytes;
+  core::Command command = AcquireOf("a", "r1");
+  std::get<core::Acquire>(command.body).metadata = {{"k", std::string(1000, 'v')}};
+  ASSERT_TRUE(cluster.Propose(1, command));
+  cluster.RunFor(Seconds(1));
+  EXPECT_EQ(cluster.member(cluster.Leader()).machine().last_token(), 1U);
+  EXPECT_LT(cluster.member(cluster.Leader()).Look().appended_bytes - before, 1000U);
   EXPECT_EQ(cluster.violation(), "");
 }
 
@@ -367,17 +363,22 @@ TEST(Member, AnEtcdThatTakesOnlySmallEntriesGetsSmallOnes) {
   sim::Cluster cluster(22, 2);
   cluster.etcd_bytes_max = 6000;
   StartAll(cluster, 2);
-  const std::string value(1000, 'x');
+  // The metadata must not compress well, or the batch would fit.
+  const auto large_acquire = [](std::uint64_t number) {
+    std::string text = std::to_string(number);
+    while (text.size() < 960) {
+      text += ToHex(Hash128(text));
+    }
+    core::Command command = AcquireOf("a" + std::to_string(number), "r");
+    std::get<core::Acquire>(command.body).metadata = {{"k", text}};
+    return command;
+  };
   for (std::uint64_t i = 1; i <= 20; ++i) {
-    core::Command command = AcquireOf("a" + std::to_string(i), "r");
-    std::get<core::Acquire>(command.body).value = value;
-    ASSERT_TRUE(cluster.Propose(i, std::move(command)));
+    ASSERT_TRUE(cluster.Propose(i, large_acquire(i)));
   }
   cluster.RunFor(Seconds(1));
   GrantOf(cluster, 100, "later", "r");
-  core::Command again = AcquireOf("a1", "r");
-  std::get<core::Acquire>(again.body).value = value;
-  ASSERT_TRUE(cluster.Propose(101, std::move(again)));
+  ASSERT_TRUE(cluster.Propose(101, large_acquire(1)));
   cluster.RunFor(Seconds(1));
   const std::optional<Reply> reply = cluster.TakeReply(101);
   ASSERT_TRUE(reply.has_value());

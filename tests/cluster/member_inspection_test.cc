@@ -126,20 +126,5 @@ TEST(MemberInspection, ANodeThatHasNotReadTheLogDoesNotClaimThatNothingIsHeld) {
   EXPECT_EQ(ErrorOf(AskNode(cluster, 0, SearchOfAll())), ErrorCode::kUnavailable);
 }
 
-TEST(MemberInspection, ALeaderOfAnOlderReleaseGetsNoQueryThatItCannotDecode) {
-  sim::Cluster cluster(16, 2);
-  cluster.first_feature_level = 2;
-  cluster.options.feature_level_max = 4;
-  StartAll(cluster, 1);
-  cluster.options.feature_level_max = 5;
-  cluster.Start(1);
-  GrantOf(cluster, 1, "a", "r1");
-  cluster.RunFor(Seconds(2));
-  EXPECT_EQ(ViewOfNode<core::PageView<core::LockRow>>(cluster, 1, SearchOfAll()).rows.size(), 1U);
-  EXPECT_EQ(ErrorOf(AskNode(cluster, 1, core::StepDown{1, "ops", ""})), ErrorCode::kUnsupported);
-  EXPECT_EQ(ViewOfNode<core::PoolView>(cluster, 1, core::DescribePool{"default", "p", true}).pool,
-            "p");
-}
-
 }  // namespace
 }  // namespace holdfast::engine

@@ -61,6 +61,7 @@ TEST(Member, AStandbyTakesOverWithinASecondOfTheLeadersDeathAndLosesNothing) {
 TEST(Member, AFrozenLeaderIsDeposedAndSaysSoWhenItWakes) {
   sim::Cluster cluster(3, 3);
   StartAll(cluster, 3);
+  cluster.RunFor(Millis(100));  // The first batch of a new log takes no client's command.
   const int frozen = cluster.Leader();
   ASSERT_TRUE(cluster.Propose(1, AcquireOf("a", "r1")));
   cluster.Pause(frozen, Seconds(20));
@@ -264,108 +265,6 @@ TEST(Member, WhoHasSteppedDownForNowStandsBackAndLeadsAgainWhenNobodyElseDoes) {
   EXPECT_EQ(cluster.violation(), "");
 }
 
-TEST(Member, AFeatureLevelWaitsForTheOldestLiveNode) {
-  sim::Cluster cluster(16, 3);
-  cluster.first_feature_level = 0;
-  cluster.Start(0);
-  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Leader() == 0; }, Seconds(5)));
-  cluster.options.feature_level_max = 0;
-  cluster.Start(1);
-  cluster.RunFor(Seconds(5));
-  const auto set_level = [&](std::uint64_t tag) {
-    EXPECT_TRUE(cluster.Propose(tag, core::Command{"p", "", core::SetFeatureLevel{1}}));
-    cluster.RunFor(Millis(300));
-    return cluster.TakeReply(tag);
-  };
-  EXPECT_EQ(ErrorOf(set_level(1)), ErrorCode::kUnsupported);
-  cluster.Kill(1);
-  cluster.RunFor(Seconds(15));
-  const std::optional<Reply> accepted = set_level(2);
-  ASSERT_TRUE(accepted.has_value());
-  EXPECT_TRUE(std::holds_alternative<core::Outcome>(accepted->answer));
-}
-
-TEST(Member, ANewLogStartsAtItsInitialLevelOnEveryNode) {
-  sim::Cluster cluster(16, 2);
-  cluster.options.engine.initial_level = core::kFeatureLevelMax;
-  StartAll(cluster, 2);
-  cluster.RunFor(Seconds(2));
-  EXPECT_EQ(cluster.member(0).machine().feature_level(), core::kFeatureLevelMax);
-  EXPECT_EQ(cluster.member(1).machine().feature_level(), core::kFeatureLevelMax);
-  EXPECT_EQ(cluster.violation(), "");
-}
-
-TEST(Member, ANewLogDoesNotStartAboveARegisteredOlderNode) {
-  sim::Cluster cluster(16, 2);
-  cluster.options.feature_level_max = 4;
-  cluster.Start(0);
-  const std::string key =
-      journal::etcd::Layout(cluster.options.prefix).Node(cluster.member(0).Look().name);
-  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.store().pairs().contains(key); }, Seconds(5)));
-  ASSERT_EQ(cluster.member(0).Look().index, 0U);
-  cluster.Kill(0);
-  cluster.options.feature_level_max = core::kFeatureLevelMax;
-  cluster.options.engine.initial_level = core::kFeatureLevelMax;
-  cluster.Start(1);
-  cluster.RunFor(Seconds(10));
-  EXPECT_EQ(cluster.member(1).machine().feature_level(), 4U);
-}
-
-TEST(Member, ANewerStandbyDoesNotForwardWhatAnOlderLeaderCannotDecode) {
-  sim::Cluster cluster(16, 2);
-  cluster.options.feature_level_max = 2;
-  StartAll(cluster, 1);
-  cluster.options.feature_level_max = 3;
-  cluster.Start(1);
-  ASSERT_TRUE(
-      cluster.RunUntil([&] { return cluster.member(1).RouteOf() == Route::kLeader; }, Seconds(5)));
-  std::optional<Reply> reply;
-  cluster.Serve(1, core::Query(core::ReadKeys{"default", {"k"}}),
-                [&](Reply&& any) { reply = std::move(any); });
-  cluster.RunFor(Seconds(1));
-  EXPECT_EQ(ErrorOf(reply), ErrorCode::kUnsupported);
-}
-
-// These work at every feature level, but a program that supports at most level 4 does not know
-// them.
-TEST(Member, BlocksAreNotListedOrLiftedThroughALeaderOfAnOlderRelease) {
-  sim::Cluster cluster(16, 2);
-  cluster.options.feature_level_max = 4;
-  StartAll(cluster, 1);
-  cluster.options.feature_level_max = 5;
-  cluster.Start(1);
-  ASSERT_TRUE(
-      cluster.RunUntil([&] { return cluster.member(1).RouteOf() == Route::kLeader; }, Seconds(5)));
-  std::optional<Reply> listed;
-  std::optional<Reply> lifted;
-  cluster.Serve(1, core::Query(core::ListBlocks{}), [&](Reply&& any) { listed = std::move(any); });
-  cluster.Serve(1, core::Command{"p", "", core::LiftBlock{"default", "test"}},
-                [&](Reply&& any) { lifted = std::move(any); });
-  cluster.RunFor(Seconds(1));
-  EXPECT_EQ(ErrorOf(listed), ErrorCode::kUnsupported);
-  EXPECT_EQ(ErrorOf(lifted), ErrorCode::kUnsupported);
-}
-
-TEST(Member, ALeaderThatHasJustStartedDoesNotRaiseTheLevelAboveNodesThatItHasNotSeenYet) {
-  sim::Cluster cluster(22, 2);
-  cluster.first_feature_level = 0;
-  cluster.options.feature_level_max = 0;
-  StartAll(cluster, 2);
-  cluster.RunFor(Seconds(5));
-  const int older = 1 - cluster.Leader();
-  cluster.Kill(1 - older);
-  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Leader() == older; }, Seconds(5)));
-  cluster.options.feature_level_max = 1;
-  cluster.Start(1 - older);
-  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.member(1 - older).role() == Role::kStandby; },
-                               Seconds(5)));
-  cluster.member(older).StepDown(StepDownFor::kNow);
-  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Leader() == 1 - older; }, Seconds(5)));
-  EXPECT_TRUE(cluster.Propose(1, core::Command{"p", "", core::SetFeatureLevel{1}}));
-  cluster.RunFor(Millis(100));
-  EXPECT_EQ(ErrorOf(cluster.TakeReply(1)), ErrorCode::kUnsupported);
-}
-
 TEST(Member, ANodeThatJoinsTheLogAgainDoesNotTakeItsPeersForDead) {
   sim::Cluster cluster(23, 3);
   cluster.options.alive_for = Seconds(4);
@@ -381,46 +280,6 @@ TEST(Member, ANodeThatJoinsTheLogAgainDoesNotTakeItsPeersForDead) {
       }
     }
   }
-}
-
-TEST(Member, ARollingUpgradeKeepsItsLeasesAndAnOlderNodeStopsAfterTheNewLevel) {
-  sim::Cluster cluster(21, 3);
-  cluster.first_feature_level = 0;
-  cluster.options.feature_level_max = 0;
-  StartAll(cluster, 3);
-  const core::Granted held = GrantOf(cluster, 1, "a", "r1", Seconds(300));
-  const auto set_level = [&](std::uint64_t tag) {
-    EXPECT_TRUE(cluster.Propose(tag, core::Command{"p", "", core::SetFeatureLevel{1}}));
-    cluster.RunFor(Millis(300));
-    return cluster.TakeReply(tag);
-  };
-  cluster.options.feature_level_max = 1;
-  for (int node = 0; node < 3; ++node) {
-    cluster.RunFor(Seconds(3));
-    for (int i = 0; i < 3; ++i) {
-      ASSERT_NE(cluster.member(i).role(), Role::kFailed);
-    }
-    EXPECT_EQ(ErrorOf(set_level(10 + static_cast<std::uint64_t>(node))), ErrorCode::kUnsupported);
-    cluster.Kill(node);
-    ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Leader() >= 0; }, Seconds(5)));
-    cluster.Start(node);
-    ASSERT_TRUE(cluster.RunUntil(
-        [&] { return cluster.Leader() >= 0 && cluster.member(node).role() == Role::kStandby; },
-        Seconds(5)));
-  }
-  cluster.RunFor(Seconds(12));
-  const std::optional<Reply> accepted = set_level(20);
-  ASSERT_TRUE(accepted && std::holds_alternative<core::Outcome>(accepted->answer));
-  EXPECT_EQ(GrantOf(cluster, 21, "a", "r1", Seconds(300)).lease_id, held.lease_id);
-  cluster.options.feature_level_max = 0;
-  const int older = (cluster.Leader() + 1) % 3;
-  cluster.Kill(older);
-  cluster.Start(older);
-  cluster.RunFor(Seconds(3));
-  EXPECT_EQ(cluster.member(older).role(), Role::kFailed);
-  EXPECT_EQ(cluster.member(older).error().code, ErrorCode::kUnsupported);
-  GrantOf(cluster, 22, "b", "r2");
-  EXPECT_EQ(cluster.violation(), "");
 }
 
 TEST(Member, NodesThatCannotSeeEachOthersWritesDoNotDuelForEver) {

@@ -319,8 +319,6 @@ TEST_F(RegionAliases, ConfirmationDropsOnlyAnAliasWhoseTargetIsGone) {
 TEST_F(RegionAliases, APromotionBlockIsListedAndCanBeLiftedByAnAlias) {
   StartWithTargets();
   SetAlias("books", "us.advisory");
-  ASSERT_TRUE(Do<core::FeatureLevelSet>(
-      kA, {"operator", {}, core::SetFeatureLevel{core::kFeatureLevelMax}}));
   sim().Kill(kB);
   TimeUntilServedBy("us", kA);
   RunFor(Millis(100));

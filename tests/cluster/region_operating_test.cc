@@ -97,34 +97,6 @@ TEST_F(RegionOperating, RegionHearsThatAnotherOneCannotReachIt) {
   EXPECT_EQ(AlarmCodes(kA), "INBOUND_LINK_FAILS(b)");
 }
 
-TEST_F(RegionOperating, ReleasedBuildsCanDecodeWhatTheyAreSent) {
-  StartRegions();
-  Cluster& cluster = sim().region(kA);
-  const int leader = cluster.Leader();
-  cluster.Kill(1 - leader);
-  cluster.Kill(leader);
-  cluster.options.feature_level_max = core::DomainMessages::kFirstLevel;
-  cluster.Start(leader);
-  RunFor(Seconds(3));
-  cluster.options.feature_level_max = core::kFeatureLevelMax;
-  cluster.Start(1 - leader);
-  RunFor(Seconds(3));
-  ASSERT_EQ(cluster.Leader(), leader);
-  engine::Reply reply =
-      CallNode(kA, 1 - leader, core::Query(core::DescribeRegions{{}, false, true}));
-  const core::RegionsView* view = region::RegionsIn(reply);
-  ASSERT_NE(view, nullptr);
-  EXPECT_FALSE(view->details.has_value());
-
-  ByteWriter query;
-  codec::EncodeRequest(core::Query(core::DescribeRegions{}), query);
-  EXPECT_EQ(query.Take(), std::string("\x02\x81\x06\x00", 4));
-  const auto domain = etcd::DecodeRecord<core::Domain>(
-      sim().tier().pairs().at(sim().options.prefix + "/domain/us"));
-  ASSERT_TRUE(domain.ok());
-  EXPECT_EQ(domain->owner, "b");
-}
-
 TEST_F(RegionOperating, HistoryAndEventsSayWhyADomainMovedAndBetweenWhichRegions) {
   StartRegions();
   std::vector<std::string> events;

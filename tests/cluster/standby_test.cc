@@ -25,7 +25,6 @@ engine::Reply CallNode(Cluster& cluster, int node, EngineRequest request,
 
 TEST(IdentitiesAtStandby, AChangeFailsNoRequestInFlightButLaterOnesOfTheOldRevision) {
   Cluster cluster{1, 2};
-  cluster.first_feature_level = core::IdentityMessages::kFirstLevel;
   engine::StartAll(cluster, 1);
   cluster.Start(1);
   cluster.RunFor(Seconds(2));
@@ -51,11 +50,8 @@ TEST(IdentitiesAtStandby, AChangeFailsNoRequestInFlightButLaterOnesOfTheOldRevis
 // Node 0 leads, and node 1 is a standby of this release.
 class QuotaAtStandby : public testing::Test {
  protected:
-  void StartWithLeaderOfLevel(std::uint32_t level) {
-    cluster.first_feature_level = core::QuotaMessages::kFirstLevel;
-    cluster.options.feature_level_max = level;
+  void SetUp() override {
     engine::StartAll(cluster, 1);
-    cluster.options.feature_level_max = core::kFeatureLevelMax;
     cluster.Start(1);
     core::PoolSpec spec;
     spec.limit = {10 * kOneToken, 10 * kOneToken};
@@ -85,23 +81,9 @@ class QuotaAtStandby : public testing::Test {
   std::vector<std::string> reported_pools;
 };
 
-TEST_F(QuotaAtStandby, TheFirstRequestOfALinkCarriesItsReportAtAnyLevelOfTheLog) {
-  StartWithLeaderOfLevel(core::kFeatureLevelMax);
+TEST_F(QuotaAtStandby, TheFirstRequestOfALinkCarriesItsReport) {
   EXPECT_EQ(RenewAtStandby("api"), "renewed");
   EXPECT_EQ(reported_pools, std::vector<std::string>{"api"});
-  EXPECT_EQ(cluster.violation(), "");
-}
-
-TEST_F(QuotaAtStandby, AnOlderLeaderGetsNoReportAndOnlyAgentsWithoutALeaseAreSentAway) {
-  StartWithLeaderOfLevel(5);
-  EXPECT_EQ(RenewAtStandby("missing"), "renewed");
-  EXPECT_NE(RenewAtStandby("api").find("upgrade the leader"), std::string::npos);
-
-  const core::OfferQuota offer{"api", {{"agent", {kOneToken, kOneToken}, 0}}};
-  CallNode(cluster, 0, core::Command{"", "default", offer});
-  cluster.RunFor(Seconds(1));
-  EXPECT_EQ(RenewAtStandby("api"), "renewed");
-  EXPECT_TRUE(reported_pools.empty());
   EXPECT_EQ(cluster.violation(), "");
 }
 

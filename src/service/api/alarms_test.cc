@@ -75,6 +75,7 @@ TEST(Alarms, EachProblemOfAStatusRaisesOne) {
   member.peers[0].name = "n0";  // A node that responds is not down, whatever its record says.
   member.peers[1].name = "n1";
   member.peers[1].alive = true;
+  member.peers[1].record.feature_level_max = core::kFeatureLevelMax;
   AddHealthyEndpoint(member);
   status.mutable_expiry_lag()->set_nanos(200'000'000);
   EXPECT_EQ(AlarmsOf(member, status), std::vector<std::string>{});

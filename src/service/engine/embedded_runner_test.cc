@@ -192,7 +192,7 @@ TEST_F(RunnerTest, MeasuresBatchesWithCommands) {
   EXPECT_EQ(refused.code, core::RefusalCode::kHeld);
   EXPECT_TRUE(Eventually([&] { return runner->Stats().engine.batches > 10; })) << "ticks";
   const RunnerStats stats = runner->Stats();
-  EXPECT_EQ(stats.batch_commands.sum, 3) << "and the EpochStart, but no ticks";
+  EXPECT_EQ(stats.batch_commands.sum, 4) << "and the EpochStart and the rise, but no ticks";
   for (const HistogramData& data :
        {stats.batch_commands, stats.batch_bytes, stats.commit_seconds}) {
     EXPECT_EQ(std::accumulate(data.counts.begin(), data.counts.end(), std::uint64_t{0}), 3U);

@@ -56,13 +56,6 @@ TEST(Decision, ShadowModeWaivesARefusalButNotAMistake) {
   EXPECT_FALSE(ToDecision(result, Mode::kCentral).admitted);
 }
 
-TEST(Decision, DerivesTheUsageThatAnOlderServerOmits) {
-  core::TakeResult result{.remaining = 2000, .spec = {.tokens = 1, .period = 1, .burst = 5000}};
-  EXPECT_EQ(ToDecision(result, Mode::kCentral).used, 3000U);
-  result.used = 9000;
-  EXPECT_EQ(ToDecision(result, Mode::kCentral).used, 9000U);
-}
-
 TEST(Decision, RetryAfterIsNeverEarlyAndHasNoCap) {
   EXPECT_EQ(RetryAfterSeconds(Duration{}, 0), 1);
   EXPECT_EQ(RetryAfterSeconds(Millis(2001), 0), 3);

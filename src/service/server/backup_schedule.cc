@@ -26,10 +26,13 @@ constexpr Duration kLongestRetry = Seconds(600);
 // the time that the last node is upgraded.
 bool IsRiseDue(const engine::RunnerStats& stats) {
   if (!stats.member.has_value()) {
-    return stats.engine.feature_level != core::kFeatureLevelMax;
+    return stats.engine.feature_level < core::kFeatureLevelMax;
   }
-  return stats.member->feature_level != core::kFeatureLevelMax && !stats.member->peers.empty() &&
-         engine::AllSupport(stats.member->peers, core::kFeatureLevelMax);
+  // Below kFeatureLevelMin, this node may not yet have seen the first batch of a new log.
+  const engine::MemberStatus& member = *stats.member;
+  return member.feature_level >= core::kFeatureLevelMin &&
+         member.feature_level < core::kFeatureLevelMax && !member.peers.empty() &&
+         engine::AllSupport(member.peers, core::kFeatureLevelMax);
 }
 
 class BackupSchedule {

@@ -75,7 +75,6 @@ struct Config {
   std::string node_key;
   std::string node_peers;     // empty: any certificate of node_ca
   std::string cluster_nodes;  // If it is set, the machine runs its own etcd member.
-  std::string cluster_permit_file;
   bool cluster_follow_nodes = false;
   Duration cluster_stop_delay{};
   std::string cluster_etcd_program;

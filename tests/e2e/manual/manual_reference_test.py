@@ -58,7 +58,7 @@ class Pages(unittest.TestCase):
                            ("error-codes.md", "`CORRUPT` | `INTERNAL` | 500 | `INTERNAL` | `INTERNAL` | 65"),
                            ("error-codes.md", "`QUEUE_FULL` | The resource's queue"),
                            ("policies.md", "512 MiB | 64 KiB to 16 GiB"),
-                           ("policies.md", "7 days | 100 ms to 365 days | 5"),
+                           ("policies.md", "7 days | 100 ms to 365 days"),
                            ("alert-rules.md", "Holdfast at `INSTANCE` is not responding.")):
             with self.subTest(name, fact=fact):
                 page = self.current_copy() / name
