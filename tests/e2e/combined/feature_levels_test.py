@@ -1,144 +1,162 @@
-"""Tests the feature level of a new log, and that a single server raises its level for every kind of caller."""
+"""Tests that a server runs every log at the newest feature level without a step of its operator."""
 
-import contextlib
-import http.client
+import gzip
 import json
+import pathlib
+import signal
 
-from lib import ageing
-from lib import rpc_classes  # first, because it may start another interpreter
-from lib import agents
 from lib import harness
-from lib.cluster import Cluster
-from lib.kubernetes import Leases, lease
-from lib.resp import Resp
+from lib import inspection
 
-MESSAGES = rpc_classes.messages_of("proto", "holdfast/v1/stream.proto")
-LONG = "鍵" * 30
-TOKEN = "the-token-of-a-limited-identity"
-VARIABLE = "HOLDFAST_INITIAL_FEATURE_LEVEL"
-
-
-def post(server, path, token="", **fields):
-    """Returns the status and the body of the response."""
-    with contextlib.closing(http.client.HTTPConnection(server.address, timeout=harness.DEADLINE)) as connection:
-        connection.request("POST", path, json.dumps(fields), {
-            "Content-Type": "application/json", **({"Authorization": f"Bearer {token}"} if token else {})})
-        response = connection.getresponse()
-        return response.status, json.load(response)
+NEWEST = 8
+# The highest level that the previous release can open.
+PREVIOUS = 7
+RECORDINGS = pathlib.Path(__file__).resolve().parents[2] / "old_logs" / "recordings"
+SET_LEVEL = "/v1/feature-level/set"
 
 
-def level_of(server, env=None):
-    return server.json("status", env=env)["feature_level"]
+def level_of(server):
+    return server.json("status")["feature_level"]
 
 
-def highest_level(server):
-    return int(server.json("feature-level", "1000", code=64)["error"]["limit"].removeprefix("1 to "))
+def wait_newest(server):
+    harness.wait_until(lambda: level_of(server) == NEWEST, server.logged)
 
 
-class SingleServer(agents.TestCase):
-    def test_over_http(self):
-        server = self.server("--audit-log", self.path("audit"))
-        self.assertEqual(post(server, "/v1/locks/acquire", resource="short")[0], 200)
-        self.assertEqual(level_of(server), 1)
-        spec = {"limit": {"rate": "1000", "burst": "1000"}, "regions": [{"name": "eu", "weight": 1}]}
-        self.assertEqual(post(server, "/v1/quota/set", pool="api", spec=spec)[0], 200)
-        self.assertEqual(level_of(server), 2)
-        self.assertIn("granted", post(server, "/v1/locks/acquire", resource=LONG, ttl="300s")[1])
-        self.assertRegex(server.logged(), "raised the feature level to 5.* command=acquire principal=anonymous")
-        self.assertEqual(server.stop(), 0)
-        with open(self.path("audit"), encoding="utf-8") as file:
-            self.assertEqual(file.read().count("SET_FEATURE_LEVEL"), 2)
-        server.start()
-        self.assertEqual((level_of(server), server.json("describe", LONG)["state"]), (5, "TAKEN"))
+def alarms_of(server):
+    server.process.send_signal(signal.SIGHUP)  # Otherwise it checks only every 10 s.
+    return [alarm["code"] for alarm in server.json("status").get("node_alarms", [])]
 
-    def test_over_grpc(self):
+
+class Case(inspection.TestCase):
+    def succeed(self, *words):
+        answer = harness.run(*map(str, words))
+        self.assertEqual(answer.code, 0, answer)
+        return answer
+
+    def restore(self, backup, name, floor=1000):
+        self.succeed("restore", backup, self.path(name), "--token-floor", floor)
+
+    def restore_recording(self, name="data", recording="f121e129-level-1"):
+        backup = pathlib.Path(self.path(recording + ".hfb"))
+        backup.write_bytes(gzip.decompress((RECORDINGS / recording / "log.hfb.gz").read_bytes()))
+        self.restore(backup, name)
+
+    def levels_in(self, name):
+        """Returns the levels to which the journal of a data directory has risen."""
+        lines = self.succeed("journal", "inspect", self.path(name), "-o", "json").out.splitlines()
+        return [command["level"] for line in lines for command in json.loads(line).get("commands", [])
+                if command["verb"] == "feature_level"]
+
+
+class NewLog(Case):
+    def test_it_has_the_newest_level_also_after_a_restart_a_restore_and_a_recovery(self):
         server = self.server()
-        with contextlib.closing(rpc_classes.Caller(server.address)) as caller:
-            response = caller.call("/holdfast.v1.Locks/Acquire", MESSAGES["holdfast.v1.AcquireRequest"](resource=LONG),
-                                   MESSAGES["holdfast.v1.AcquireResponse"])
-        self.assertEqual((response.granted.fencing_token, level_of(server)), (1, 5))
-
-    def test_a_pipeline_over_resp_stays_in_order(self):
-        address = f"127.0.0.1:{harness.free_port()}"
-        server = self.server("--resp", address)
-        with contextlib.closing(Resp(address, 3)) as redis:
-            redis.send("HOLDFAST.ACQUIRE", LONG)
-            redis.send("HOLDFAST.ACQUIRE", "short")
-            self.assertEqual([int(redis.reply()["fencing_token"]) for _ in range(2)], [1, 2])
-        self.assertEqual(level_of(server), 5)
-
-    def test_through_an_agent(self):
-        server = self.server()
-        redis = self.resp(self.agent(server.address))
-        self.assertEqual((redis.call("SET", "key", "v", "NX", "PX", 60000), level_of(server)), ("OK", 3))
-        self.assertEqual((redis.outcome("HOLDFAST.ACQUIRE", LONG)["outcome"], level_of(server)), ("GRANTED", 5))
-
-    def test_a_kubernetes_lease_does_not_need_level_6(self):
-        server = self.server()
-        leases = Leases(server.address)
-        leases.update(leases.create(lease("db", "a")))
-        self.assertEqual(level_of(server), 5)
-
-    def test_a_limited_identity_raises_it_only_with_a_request_that_it_may_make(self):
-        token_file = self.write("token", TOKEN)
-        server = self.server("--config", self.write("holdfast.toml", f"""
-            [[identity]]
-            name = "app"
-            token_file = "{token_file}"
-            allow = [{{ prefix = "app/", verbs = "lock" }}]"""))
-        env = {"HOLDFAST_TOKEN_FILE": token_file}
-        self.assertEqual(post(server, "/v1/locks/acquire", TOKEN, resource=LONG)[0], 403)
-        self.assertEqual(level_of(server, env), 1)
-        answer = server.run("acquire", "app/" + LONG, env=env)
-        self.assertEqual((answer.code, level_of(server, env)), (0, 5), answer)
-        self.assertIn("the feature level was raised to 5", answer.err)
-
-    def test_requests_that_cannot_succeed_leave_it(self):
-        server = self.server()
-        self.assertEqual(post(server, "/v1/locks/acquire", resource=LONG, namespace="missing")[0], 404)
-        self.assertEqual(post(server, "/v1/locks/acquire", resource=LONG, ttl="80000s")[0], 400)
-        self.assertEqual(post(server, "/v1/locks/release", resource=LONG, lease_id="1" * 32)[0], 409)
-        status, problem = post(server, "/v1/allow", pool="mistyped")
-        self.assertEqual(status, 409)
-        self.assertIn("no central pool exists yet", problem["detail"])
-        self.assertEqual(level_of(server), 1)
-
-
-class NewLog(harness.TestCase):
-    def test_the_setting_wins_over_the_variable_and_never_changes_an_existing_log(self):
-        server = self.server("--set", "initial_feature_level=3", env={VARIABLE: "latest"})
-        self.assertEqual(level_of(server), 3)
-        server.words = ()
+        self.assertEqual(level_of(server), NEWEST)
         server.restart()
-        self.assertEqual(level_of(server), 3)
-        self.assertIn("the log stays at feature level 3", server.logged())
+        self.assertEqual(level_of(server), NEWEST)
+        server.kill()
+        self.succeed("backup", server.data_dir, self.path("backup"))
+        self.restore(self.path("backup"), "restored")
+        self.assertEqual(level_of(self.server(name="restored")), NEWEST)
+        self.succeed("recover", server.data_dir, "--token-floor", 1000)
+        server.start()
+        self.assertEqual(level_of(server), NEWEST)
 
-    def test_a_restored_log_keeps_the_level_of_its_backup(self):
-        server = self.server(*ageing.SHORT_LOG)
-        facts = ageing.age(server)
-        self.assertEqual(server.stop(), 0)
-        for words in (("backup", server.data_dir, self.path("backup")),
-                      ("restore", self.path("backup"), self.path("restored"), "--token-floor", "1000")):
-            answer = harness.run(*words)
-            self.assertEqual(answer.code, 0, answer)
-        restored = self.server(name="restored", env={VARIABLE: "latest"})
-        self.assertEqual(level_of(restored), 1)
-        facts.check(restored, recovered=True)
+    def test_it_does_not_wait_for_a_backup(self):
+        pathlib.Path(self.path("backups")).touch()  # No backup can be written below a file.
+        server = self.server("--set", f"backup.dir={self.path('backups')}")
+        self.assertEqual(level_of(server), NEWEST)
+        self.assertNotIn("UPGRADE_BACKUP_FAILED", alarms_of(server))
 
-    def test_a_wrong_variable_is_named(self):
-        answer = harness.run("server", "--data-dir", self.path("data"), "--check-config", env={VARIABLE: "newest"})
-        self.assertEqual(answer.code, 64)
-        self.assertIn(f'{VARIABLE} is "newest"', answer.err)
+    def test_the_initial_level_is_accepted_and_has_no_effect(self):
+        config = self.write("holdfast.toml", 'initial_feature_level = "latest"\n')
+        for name, words, env in (("file", ("--config", config), {}),
+                                 ("option", ("--set", "initial_feature_level=3"), {}),
+                                 ("variable", (), {"HOLDFAST_INITIAL_FEATURE_LEVEL": "3"})):
+            with self.subTest(name):
+                self.assertEqual(level_of(self.server(*words, name=name, env=env)), NEWEST)
 
-    def test_a_new_cluster_serves_every_feature(self):
-        cluster = Cluster("--set", "initial_feature_level=latest", size=2)
-        self.addCleanup(cluster.close)
-        cluster.json("acquire", LONG, "--timeout", "25s")
-        self.assertNotIn("feature_level_raised_to",
-                         cluster.json("quota", "create", "api", "--mode", "central", "--limit", "1000/month"))
-        highest = highest_level(cluster)
-        for node in cluster.nodes:
-            harness.wait_until(lambda at=node: level_of(at) == highest, cluster.logged)
+    def test_a_failing_job_stays_in_the_list_of_runs(self):
+        server = self.server()
+        job = ("lock", "job", "--once", "v1", "--remember", "1s", "--")
+        self.assertEqual(server.run(*job, "true").code, 0)
+        harness.wait_until(lambda: server.run(*job, "false").code == 1, "the success no longer counts")
+        self.assertEqual([(run["name"], run["key"]) for run in server.json("runs", "list")["runs"]], [("job", "v1")])
+
+
+class Command(Case):
+    def test_it_shows_the_level_and_accepts_each_that_is_reached(self):
+        server = self.server()
+        self.assertEqual(server.json("feature-level"), {"feature_level": NEWEST})
+        for level in range(1, NEWEST + 1):
+            self.assertEqual(server.json("feature-level", str(level)), {"accepted": True, "feature_level": NEWEST})
+        self.assert_error(server.run("feature-level", str(NEWEST + 1), "-o", "json"), 64, "level")
+
+    def test_its_api_call_does_likewise_and_writes_nothing(self):
+        api = inspection.Client(self, self.server())
+        for level in range(1, NEWEST + 1):
+            self.assertEqual(api.post(SET_LEVEL, level=level), {"accepted": True, "level": NEWEST})
+        self.assertEqual(api.post(SET_LEVEL, 409, level=NEWEST + 1)["field"], "level")
+        self.assertEqual(self.levels_in("data"), [NEWEST])
+
+
+class OldLog(Case):
+    def test_that_of_each_release_rises_at_the_start(self):
+        recordings = sorted(path.name for path in RECORDINGS.iterdir())
+        self.assertTrue(recordings)
+        for recording in recordings:
+            with self.subTest(recording):
+                self.restore_recording(recording, recording)
+                server = self.server(name=recording)
+                self.assertEqual(level_of(server), NEWEST)
+                self.assertEqual(server.stop(), 0)
+
+    def test_it_rises_after_a_recovery(self):
+        self.restore_recording()
+        self.succeed("recover", self.path("data"), "--token-floor", 2000)
+        self.assertEqual(level_of(self.server()), NEWEST)
+
+    def test_it_rises_after_a_migration(self):
+        self.restore_recording()
+        backups = pathlib.Path(self.path("backups"))
+        backups.touch()  # This keeps the log below the newest level until it has moved.
+        server = self.server("--set", f"backup.dir={backups}")
+        self.assertEqual((level_of(server), server.stop()), (PREVIOUS, 0))
+        etcd = self.etcd()
+        self.succeed("migrate", server.data_dir, self.path("n0"), "--etcd", etcd.clients[0])
+        node = self.node("n0", etcd)
+        self.assertEqual(node.json("feature-level", str(NEWEST), "--timeout", "25s")["feature_level"], NEWEST)
+
+    def assert_backup_precedes_the_rise(self, backups):
+        (backup,) = backups.glob("*.hfb.kept")
+        self.restore(backup, "before", floor=2000)
+        self.assertEqual(self.levels_in("before"), [PREVIOUS])
+        self.assertEqual(self.levels_in("data"), [PREVIOUS, NEWEST])
+
+    def test_a_backup_precedes_the_last_step(self):
+        self.restore_recording()
+        backups = pathlib.Path(self.path("backups"))
+        wait_newest(self.server("--set", f"backup.dir={backups}"))
+        self.assert_backup_precedes_the_rise(backups)
+
+    def test_the_rise_waits_for_a_failed_backup_but_serving_does_not(self):
+        self.restore_recording()
+        backups = pathlib.Path(self.path("backups"))
+        backups.touch()
+        server = self.server("--set", f"backup.dir={backups}")
+        harness.wait_until(lambda: "UPGRADE_BACKUP_FAILED" in alarms_of(server), server.logged)
+        server.json("namespace", "unblock", "--all", "--reason", "test")
+        server.json("acquire", "job", "--shared")
+        self.assertEqual(server.json("feature-level", str(PREVIOUS)), {"accepted": True, "feature_level": PREVIOUS})
+        waiting = server.json("feature-level", str(NEWEST), "--timeout", "1s", code=75)
+        self.assertEqual([alarm["code"] for alarm in waiting["node_alarms"]], ["UPGRADE_BACKUP_FAILED"])
+        inspection.Client(self, server).post(SET_LEVEL, 503, level=NEWEST)
+
+        backups.unlink()
+        wait_newest(server)
+        harness.wait_until(lambda: "UPGRADE_BACKUP_FAILED" not in alarms_of(server), server.logged)
+        self.assert_backup_precedes_the_rise(backups)
 
 
 if __name__ == "__main__":
