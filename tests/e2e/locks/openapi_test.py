@@ -249,7 +249,7 @@ class Errors(OpenApiCase):
         self.port = port
         self.assertEqual("ttl", self.post("/v1/locks/acquire", 400, resource="a", ttl="soon")["field"])
         self.post("/v1/locks/acquire", 404, resource="a", namespace="missing")
-        self.post("/v1/allow", 409, pool="api")
+        self.post("/v1/allow", 404, pool="api")
         self.send("POST", "/v1/locks/acquire", {"resource": "a"}, 415, {"Content-Type": "text/plain"})
         next(self.stream("/v1/locks/watch"))
         self.assertIn("retry_after", self.send("GET", "/v1/locks/watch", {}, 429).json)
