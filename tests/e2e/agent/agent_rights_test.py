@@ -28,7 +28,6 @@ class Case(agents.TestCase):
         self.resp_address = f"127.0.0.1:{harness.free_port()}"
         self.service = self.server("--config", self.identities(**rights), "--resp", self.resp_address, "--audit-log",
                                    self.path("audit"))
-        self.service.json("feature-level", "3", *self.by("root"))
 
     def log_in(self, name, agent=None):
         connection = Resp(agent.address) if agent else Resp(self.resp_address)
@@ -85,7 +84,7 @@ class Pools(Case):
 
     def quota_agent(self, identity):
         address = f"127.0.0.1:{harness.free_port()}"
-        self.background(self.service, "agent", "--region", "eu", "--http", address, "--state-dir", self.path("state"),
+        self.background(self.service, "agent", "--region", "eu", "--http", address, "--data-dir", self.path("state"),
                         *self.by(identity))
 
         def connect():

@@ -111,7 +111,6 @@ class Fronts(Case):
         self.assertEqual(self.describe("plain")["state"], "TAKEN")
 
     def test_redis_libraries(self) -> None:
-        self.service.json("feature-level", "3")
         redis = self.resp(self.host)
         redis.call("SELECT", 2)
         self.assertEqual(redis.call("SET", "k", "mine", "NX", "PX", 30000), "OK")
@@ -304,11 +303,10 @@ class Identities(agents.TestCase):
 class WithQuota(agents.TestCase):
     def test_both_parts_answer_on_the_same_listeners(self) -> None:
         service = self.server()
-        service.json("feature-level", "2")
         service.json("quota", "create", "api", "--rate", "100/s", "--burst", "100", "--regions", "eu")
         http, resp, grpc = (f"127.0.0.1:{harness.free_port()}" for _ in range(3))
-        agent = self.agent(service.address, "--region", "eu", "--make-pools", "eu", "--http", http, "--resp", resp,
-                           "--grpc", grpc, "--state-dir", self.path("state"))
+        agent = self.agent(service.address, "--region", "eu", "--create-pools", "eu", "--http", http, "--resp", resp,
+                           "--grpc", grpc, "--data-dir", self.path("state"))
         peer = agent_test.Peer(http)
         self.addCleanup(peer.close)
         harness.wait_until(lambda: peer.post("/v1/allow", {"pool": "api"}).status == 200, "a lease")

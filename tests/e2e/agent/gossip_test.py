@@ -101,7 +101,7 @@ class Members(Case):
 
 class BadInput(Case):
     def test_settings(self) -> None:
-        agent = ["agent", "--state-dir", self.path("state"), "--gossip"]
+        agent = ["agent", "--data-dir", self.path("state"), "--gossip"]
         server = ["server", "--data-dir", self.path("data"), "--listen", udp(), "--set"]
         for words, text in (([*agent, udp()], "gossip needs a shared key"),
                             ([*agent, udp(), "--gossip-key-file", self.write("short", "secret")], "only 6 characters"),

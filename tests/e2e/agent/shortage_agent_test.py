@@ -64,7 +64,7 @@ class Sessions(agents.TestCase):
 
     def test_it_serves_on_a_full_disk_and_saves_its_sessions_afterwards(self) -> None:
         disk = shortages.small_disk(self)
-        agent = self.agent(self.service.address, "--state-dir", disk + "/state")
+        agent = self.agent(self.service.address, "--data-dir", disk + "/state")
         lease = agent.json("acquire", "kept", "--ttl", "29s")["lease_id"]
         client = self.resp(agent)
         with shortages.full(disk):
@@ -166,11 +166,11 @@ class Quota(agent_test.AgentTest):
 
     def test_a_full_disk_stops_only_a_new_start(self) -> None:
         disk = shortages.small_disk(self)
-        agent = self.start("--state-dir", disk + "/state")
+        agent = self.start("--data-dir", disk + "/state")
         with shortages.full(disk):
             self.assertTrue(agent.admits())
             self.assertEqual(agent.stop(), 0)
-            refused = self.service.run("agent", "--region", "eu", "--http", agent.http, "--state-dir", disk + "/state")
+            refused = self.service.run("agent", "--region", "eu", "--http", agent.http, "--data-dir", disk + "/state")
             self.assertEqual(refused.code, 69, refused)
             self.assertIn("No space left", refused.err)
 

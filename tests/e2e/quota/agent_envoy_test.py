@@ -336,7 +336,6 @@ class Counting(EnvoyTest):
             self.assertEqual(self.remainders(caller), [(19 - i, max(9 - i, 0)) for i in range(15)], mode)
             self.assertEqual(self.served(caller), 4, mode)
             self.assertNotIn("0 hits", agent.logged())
-        self.assertEqual(self.service.json("status")["feature_level"], 5)
 
     def test_the_default_reports_true_remainders_and_warns_of_a_budget(self) -> None:
         agent, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", "central")
@@ -361,37 +360,32 @@ class Overrides(EnvoyTest):
                          [limit for _, _, limit in descriptors])
         return sum(self.codes(response)[0] == "OK" for response in responses)
 
-    def test_a_key_has_one_count_in_each_mode_and_at_each_level(self) -> None:
-        for mode, level in (("local", 5), ("central", 5), ("central", 6)):
-            self.post("/v1/feature-level/set", {"level": level})
+    def test_a_key_has_one_count_in_each_mode(self) -> None:
+        for mode in ("local", "central"):
             _, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", mode)
-            ann, bob = f"ann-{level}", f"bob-{level}"
+            ann, bob = f"ann-{mode}", f"bob-{mode}"
             self.assertEqual(self.admitted(caller, "user", ann, attempts=2), 2)
             self.assertEqual([self.override(caller, ("user", ann, limit)) for limit in (10, 8, 13, 0)], [8, 0, 3, 0])
             self.assertEqual([self.admitted(caller, "user", user) for user in (ann, bob)], [0, 5])
             self.assertEqual(self.override(caller, ("team", ann, 3), ("org", ann, 7)), 3, "neither has a rule")
             self.assertEqual(self.override(caller, ("org", ann, 9)), 6)
-            self.assertEqual(self.service.json("status")["feature_level"], level)
 
     def test_a_pool_that_an_administrator_has_created_does_not_hide_an_override(self) -> None:
         self.central("auto/envoy/shop/user/:any/year", tokens=5000, period_seconds=YEAR, window="FIXED", per_key=True)
-        for level, after_two_hits in ((5, 10), (6, 8)):
-            self.post("/v1/feature-level/set", {"level": level})
-            state = pathlib.Path(self.path(f"state-{level}"))
-            _, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", "central",
-                                         "--data-dir", str(state))
-            harness.wait_until((state / "pools").exists, "the listing")
-            self.assertEqual(self.admitted(caller, "user", f"ann-{level}", attempts=2), 2)
-            self.assertEqual(self.override(caller, ("user", f"ann-{level}", 10)), after_two_hits)
+        state = pathlib.Path(self.path("state"))
+        _, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", "central", "--data-dir", str(state))
+        harness.wait_until((state / "pools").exists, "the listing")
+        self.assertEqual(self.admitted(caller, "user", "ann", attempts=2), 2)
+        self.assertEqual(self.override(caller, ("user", "ann", 10)), 8)
 
-    def test_the_counts_of_the_previous_release_stay_in_force(self) -> None:
-        old = "auto/envoy/shop/override-10/year"
-        definition = {"tokens": 10_000, "period_seconds": YEAR, "window": "FIXED", "per_key": True}
-        self.post("/v1/quota/take",
-                  {"prices": [{"pool": old, "key": "user=ann", "cost": 6000, "definition": definition}]})
+    def test_a_rule_and_an_override_of_its_pool_keep_their_limits_in_one_request(self) -> None:
         _, caller = self.rules_agent(self.write_rules(self.RULES), "--rules-mode", "central")
-        self.assertEqual([self.override(caller, ("user", user, 10)) for user in ("ann", "bob")], [4, 10])
-        self.assertEqual(int(self.post("/v1/quota/central/describe", {"pool": old})["keys"]), 1)
+        request = self.request(("user", "ann", None), ("user", "bob", None))
+        request.descriptors[0].limit.requests_per_unit = 10
+        request.descriptors[0].limit.unit = self.messages["RateLimitResponse"]().statuses.add().current_limit.YEAR
+        self.assertEqual([self.codes(self.decide(caller, request)) for _ in range(6)],
+                         [["OK", "OK", "OK"]] * 5 + [["OVER_LIMIT", "OK", "OVER_LIMIT"]])
+        self.assertEqual(self.override(caller, ("user", "ann", 10)), 5)
 
 
 class Reload(EnvoyTest):

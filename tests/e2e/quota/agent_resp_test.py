@@ -56,7 +56,7 @@ class AgentResp(AgentTest):
         self.fail(f"refused: {answers}")
 
     def test_a_key_is_limited_from_its_first_command_on(self) -> None:
-        _, redis = self.resp("--make-pools", "eu")
+        _, redis = self.resp("--create-pools", "eu")
         other = self.connect()
         key = ""
 
@@ -79,7 +79,7 @@ class AgentResp(AgentTest):
         self.assertEqual(self.limit(pool), {"rate": "10", "burst": "5000"})
 
     def test_many_new_keys_in_one_pipeline(self) -> None:
-        _, redis = self.resp("--make-pools", "eu", "--first-lease-wait", "20s")
+        _, redis = self.resp("--create-pools", "eu", "--first-lease-wait", "20s")
 
         def attempt(number: int) -> list[Value]:
             for i in range(200):
@@ -114,7 +114,7 @@ class AgentResp(AgentTest):
         self.assertIn("(field cost,", redis.call("HOLDFAST.ALLOW", "api", 6))
 
     def test_without_the_service(self) -> None:
-        _, redis = self.resp("--make-pools", "eu")
+        _, redis = self.resp("--create-pools", "eu")
         harness.wait_until(lambda: redis.call("CL.THROTTLE", "old", 9, 1, 100)[0] == 0, "a lease")
         self.service.kill()
         self.assertEqual(redis.call("CL.THROTTLE", "old", 9, 1, 100)[:3], [0, 10, 8])
@@ -138,7 +138,7 @@ class AgentResp(AgentTest):
     def test_redis_cli(self) -> None:
         if shutil.which("redis-cli") is None:
             raise unittest.SkipTest("there is no redis-cli")
-        self.resp("--make-pools", "eu,us")
+        self.resp("--create-pools", "eu,us")
 
         def cli(*words: str) -> list[str]:
             done = subprocess.run(["redis-cli", "-p", str(self.port), *words], text=True, stdout=subprocess.PIPE,
@@ -150,14 +150,12 @@ class AgentResp(AgentTest):
 
     def test_options_that_do_not_go_together(self) -> None:
         words = ("agent", "--region", "eu", "--endpoints", self.service.address, "--http", "127.0.0.1:0", "-o", "json")
-        for more, field in ((("--make-pools", "eu"), "make-pools"), (("--resp", "nowhere"), "resp"),
-                            (("--resp", "127.0.0.1:0", "--make-pools", "us"), "make-pools")):
+        for more, field in ((("--create-pools", "eu"), "create-pools"), (("--resp", "nowhere"), "resp"),
+                            (("--resp", "127.0.0.1:0", "--create-pools", "us"), "create-pools")):
             self.assert_error(harness.run(*words, *more), 64, field=field)
 
 
 class Modes(agents.TestCase):
-    """Each test starts with a new server, whose feature level is 1."""
-
     def start_server(self, *words: str) -> Redis:
         self.address, self.http = (f"127.0.0.1:{harness.free_port()}" for _ in range(2))
         self.service = self.server("--resp", self.address, "--http", self.http, *words)
@@ -182,7 +180,6 @@ class Modes(agents.TestCase):
 
     def central_pool(self, pool: str, **spec: Any) -> None:
         """Creates a per-key pool with a burst of 5, which gains one token an hour."""
-        self.service.json("feature-level", "5")
         peer = Peer(self.http)
         self.addCleanup(peer.close)
         reply = peer.post("/v1/quota/central/set", {"pool": pool, "spec": {
@@ -286,9 +283,7 @@ class Modes(agents.TestCase):
     def test_at_a_server(self) -> None:
         redis = self.start_server()
         self.assertIn("NOTFOUND there is no central pool api", redis.call("HOLDFAST.ALLOW", "api"))
-        self.assertNotIn("raised the feature level", self.service.logged())
         self.check_throttle(redis)
-        self.assertEqual(self.service.logged().count("raised the feature level to 5"), 1)
         self.assertIn("NOTFOUND there is no central pool api", redis.call("HOLDFAST.ALLOW", "api"))
         self.check_allow(redis)
         self.assertTrue(redis.call("HOLDFAST.ALLOW", "api", "KEY", "k", "NAMESPACE", "none").startswith("-NOTFOUND"))
@@ -329,19 +324,13 @@ class Modes(agents.TestCase):
                                 ("SELECT", 1), ("CL.THROTTLE", "k", 15, 30, 60), ("SELECT", 0))
         self.assertEqual([reply.split()[0] for reply in replies],
                          ["-NOAUTH", "-NOAUTH", "OK", "-NOPERM", "-NOPERM", "OK", "-NOPERM", "OK"])
-        self.assertNotIn("raised the feature level", self.service.logged())
         self.assertEqual(redis.call("CL.THROTTLE", "k", 15, 30, 60), [0, 16, 15, -1, 2])
 
-    def test_a_cluster_needs_an_administrator_to_raise_its_level(self) -> None:
+    def test_the_nodes_of_a_new_cluster_share_a_bucket(self) -> None:
         nodes = cluster.Cluster(size=2)
         self.addCleanup(nodes.close)
         one, two = (self.connect(node.resp) for node in nodes.nodes)
-        for redis in (one, two):
-            self.assertIn("run `holdfast feature-level 5`", redis.call("CL.THROTTLE", "k", 9, 1, 1000))
-        harness.wait_until(lambda: nodes.run("feature-level", "5").code == 0, "the feature level")
         self.assertEqual([redis.call("CL.THROTTLE", "k", 9, 1, 1000)[2] for redis in (one, two, one)], [9, 8, 7])
-        self.assertIn("needs feature level 6", one.call("HOLDFAST.ALLOW", "auto/throttle/9-1-1000", "KEY", "k",
-                                                        "WAIT", 1))
 
     def test_central_at_an_agent(self) -> None:
         server = self.start_server()
@@ -410,7 +399,7 @@ class Modes(agents.TestCase):
         self.assertEqual(self.daemon.stop(), 0)
         self.assertEqual([reply[0] for reply in self.pipeline(self.start_agent(*words), *commands)], [0, 0, 1])
 
-    def test_create_pools_raises_the_level_of_a_new_server(self) -> None:
+    def test_create_pools_at_a_new_server(self) -> None:
         self.start_server()
         redis = self.start_agent("--region", "eu", "--create-pools", "eu", "--first-lease-wait", "20s")
         self.assertEqual(redis.call("CL.THROTTLE", "slow", 0, 1, 86400)[:4], [0, 1, 0, -1])

@@ -68,7 +68,6 @@ class AgentTest(harness.TestCase):
         super().setUp()
         self.http = f"127.0.0.1:{harness.free_port()}"
         self.service = self.server("--http", self.http)
-        self.post("/v1/feature-level/set", {"level": 2})
 
     def post(self, target: str, body: dict[str, Any]) -> dict[str, Any]:
         peer = Peer(self.http)
@@ -84,7 +83,7 @@ class AgentTest(harness.TestCase):
         self.assertTrue(self.post("/v1/quota/set", {"pool": "api", "spec": spec})["accepted"])
 
     def central(self, pool: str, **spec: Any) -> None:
-        """Creates a central pool, which needs feature level 5. Amounts are in thousandths of a token."""
+        """Creates a central pool. Amounts are in thousandths of a token."""
         spec.setdefault("timeout", "30s")
         self.assertTrue(self.post("/v1/quota/central/set", {"pool": pool, "spec": spec})["accepted"])
 
@@ -244,10 +243,10 @@ class Lifecycle(AgentTest):
     def test_a_restarted_agent_is_the_same_one(self) -> None:
         self.pool(1000, 1000)
         state = self.path("state")
-        first = self.agent("eu", "--state-dir", state, "--name", "eu-1")
+        first = self.agent("eu", "--data-dir", state, "--name", "eu-1")
         harness.wait_until(first.admits, "a first token")
         first.kill()
-        second = self.agent("eu", "--state-dir", state)
+        second = self.agent("eu", "--data-dir", state)
         # The new process has no demand yet. The first response gives it the previous size of its lease.
         harness.wait_until(second.admits, "a first token")
         self.assertEqual([lease["agent"] for lease in self.leases()], ["eu-1"])
@@ -264,13 +263,13 @@ class Lifecycle(AgentTest):
 
     def test_a_directory_has_one_agent(self) -> None:
         state = self.path("state")
-        self.agent("eu", "--state-dir", state)
+        self.agent("eu", "--data-dir", state)
         words = ("agent", "--region", "eu", "--endpoints", self.service.address, "--http", "127.0.0.1:0", "-o", "json")
-        second = harness.run(*words, "--state-dir", state)
+        second = harness.run(*words, "--data-dir", state)
         self.assert_error(second, 69, contains="each agent needs its own state directory")
         refusals: list[tuple[tuple[str, ...], str]] = [
             (("--region", "No Region"), "region"), (("--name", "a"), "name"),
-            (("--name", "A!", "--state-dir", self.path("other")), "name"), (("--http", "nowhere"), "http")]
+            (("--name", "A!", "--data-dir", self.path("other")), "name"), (("--http", "nowhere"), "http")]
         for more, field in refusals:
             self.assert_error(harness.run(*words, *more), 64, field=field)
 

@@ -136,7 +136,7 @@ class CentralCase(security_test.Secured):
     def start_agent(self, endpoints: str) -> None:
         self.agent_http = f"127.0.0.1:{harness.free_port()}"
         self.agent_words = [harness.BINARY, "agent", "--endpoints", endpoints, "--http", self.agent_http,
-                            "--state-dir", self.path("agent"), "--pools", ",".join(monthly_pools())]
+                            "--data-dir", self.path("agent"), "--pools", ",".join(monthly_pools())]
         self.agent = harness.Daemon(self.path("agent.log"))
         self.agent.launch(self.agent_words, "agent is ready")
         self.addCleanup(self.agent.kill)
@@ -165,7 +165,6 @@ class CentralCase(security_test.Secured):
 class OneThousandAMonth(CentralCase):
     def test_over_kill_9_of_the_server(self) -> None:
         self.start_server()
-        self.service.json("feature-level", "5")
         self.create_monthly_pools(self.http)
         load = Load({admitted: self.service.restart for admitted in (300, 800, 1300, 1800)})
         load.run([(take_at_server, self.http)])
@@ -176,7 +175,6 @@ class OneThousandAMonth(CentralCase):
 
     def test_over_kill_9_of_the_agent_and_the_server(self) -> None:
         self.start_server()
-        self.service.json("feature-level", "5")
         self.create_monthly_pools(self.http)
         self.start_agent(self.service.address)
         load = Load({300: self.restart_agent, 800: self.service.restart, 1300: self.restart_agent})
@@ -193,7 +191,6 @@ class OneThousandAMonth(CentralCase):
             node.words += ("--http", address)
             node.stop()
             node.start()
-        nodes.json("feature-level", "5", "--timeout", "25s")
         self.create_monthly_pools(addresses[nodes.wait_leader()])
         self.start_agent(nodes.endpoints)
         leader = nodes.wait_leader()
@@ -206,7 +203,6 @@ class OneThousandAMonth(CentralCase):
 class Restore(CentralCase):
     def test_spending_since_the_backup_is_forgotten_and_takes_are_not_blocked(self) -> None:
         self.start_server(*ageing.SHORT_LOG)
-        self.service.json("feature-level", "5")
         self.create_monthly_pools(self.http)
         for pool in monthly_pools():
             self.assert_admitted(take(self.http, pool, 400), 600)
@@ -236,7 +232,6 @@ class Access(CentralCase):
                           "allow = [{ prefix = 'api/', verbs = 'lock' }, { prefix = 'plan/', verbs = 'look' }]"))
         address = f"127.0.0.1:{self.http_port}"
         as_root = self.with_token(security_test.token("root"))
-        service.json("feature-level", "5", env=as_root)
         service.json("namespace", "create", "shop", env=as_root)
         spec = monthly_pools()["window"]
         forbidden = [("default", "api/calls"), ("shop", "plan/calls"), ("shop", "other")]
@@ -266,7 +261,6 @@ class Access(CentralCase):
 
     def test_keys_are_not_in_the_audit_log_the_metrics_or_the_logs(self) -> None:
         self.start_server("--audit-log", self.path("audit"), "--set", "audit_renewals=true")
-        self.service.json("feature-level", "5")
         self.create_monthly_pools(self.http)
         set_pool(self.http, "refundable", {**monthly_pools()["bucket"], "allow_refund": True})
         self.start_agent(self.service.address)
@@ -286,20 +280,9 @@ class Access(CentralCase):
             self.assertNotIn(KEY, text, name)
         self.assertIn("central", texts["the server's metrics"])
 
-    def test_below_level_5_the_commands_about_a_missing_pool_name_the_level(self) -> None:
-        self.start_server()
-        self.service.json("feature-level", "4")
-        for reply in (take(self.http, "window"), call(self.http, "/v1/quota/central/drop", {"pool": "window"})):
-            self.assertGreaterEqual(reply.status, 400, reply)
-            self.assertRegex(reply.json["detail"], r"level 5\b")
-        self.service.json("feature-level", "5")
-        self.assertEqual(call(self.http, "/v1/quota/central/list", {"prefix": ""}).json.get("pools", []), [])
-
     def test_a_namespace_of_a_domain_has_no_central_pools(self) -> None:
         world = regions.World(nodes=1)
         self.addCleanup(world.close)
-        for name in regions.REGIONS:
-            world[name].json("feature-level", "5")
         world.create("a", "eu.books")
         spec = monthly_pools()["window"]
         # Region a serves the domain, and region b would forward its requests.
@@ -310,7 +293,6 @@ class Access(CentralCase):
                 self.assertEqual((reply.status, reply.json.get("field")), (400, "namespace"), (name, reply))
             self.assert_admitted(take(address, "auto/window", definition=spec), LIMIT - 1)
             # Each region has its own pools, with their plans and usage.
-            world[name].json("feature-level", "6")
             self.assertEqual(set_pool(address, "window", spec).status, 200)
             plans = {"pool": "window", "changes": [{"key": KEY, "plan": {"tokens": 5 * TOKEN}}]}
             self.assertEqual(call(address, "/v1/quota/central/set-plans", plans).json["added"], 1)

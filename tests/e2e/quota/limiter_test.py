@@ -1,15 +1,12 @@
 """Tests how an agent combines the three modes with a real service: outages, restarts, rights, floods of unknown names
 and shutdown."""
 
-import concurrent.futures
 import pathlib
 import signal
 import time
 from typing import Any, Callable
 
 from lib import rpc_classes
-import grpc
-from lib import cluster
 from lib import harness
 from lib import links
 from lib.resp import Resp, command
@@ -252,13 +249,11 @@ class Names(LimiterTest):
         self.assertEqual(self.service.run("quota", "take", "central", "--key", "b").code, 0,
                          "the request that the local limit refused has spent no central token")
 
-    def test_an_on_demand_pool_raises_the_level_of_a_single_server(self) -> None:
+    def test_a_new_server_creates_a_pool_on_demand(self) -> None:
         agent = self.agent("--throttle", "central")
         connection = self.resp(agent)
         harness.wait_until(lambda: connection.call("CL.THROTTLE", "ann", 0, 1, 3600)[0] == 0, "a first token")
         self.assertEqual(connection.call("CL.THROTTLE", "ann", 0, 1, 3600)[0], 1)
-        self.assertEqual(self.service.json("status")["feature_level"], 5)
-        self.assertIn("raised the feature level to 5", self.service.logged())
 
 
 class PlansAndTurns(LimiterTest):
@@ -285,61 +280,14 @@ class PlansAndTurns(LimiterTest):
         self.create("leased", *LEASED)
         rules = self.write("rules.yaml", "limits:\n  - {name: local, rate: 1/h}\n  - {name: closed, rate: 0/h}\n")
         agent = self.agent("--region", "eu", "--rules", rules)
-        self.assertEqual(self.service.json("status")["feature_level"], 5)
         for pool in ("central", "local"):
             self.assertEqual(agent.statuses(pool, pool), [200, 429])
             self.assertAlmostEqual(agent.allow(pool, wait="5400s").json["wait_ms"], 3_600_000, delta=60_000)
             self.assertAlmostEqual(agent.allow(pool, wait="5400s").json["retry_after_ms"], 1_800_000, delta=60_000)
-        self.assertEqual(self.service.json("status")["feature_level"], 6)
         self.assertEqual(agent.allow("closed", wait="1s").json["reason"], "EMPTY")
         mixed = agent.call("POST", "/v1/allow", {"prices": [{"pool": "central"}, {"pool": "local"}], "wait": "1s"})
         for mistake in (agent.allow("leased", wait="1s"), mixed):
             self.assertEqual((mistake.status, mistake.json["field"]), (400, "wait"))
-
-
-class BelowTheLevel(harness.TestCase):
-    def test_a_wait_fails_alone_until_the_cluster_has_the_level(self) -> None:
-        service = cluster.Cluster("--set", "initial_feature_level=5", size=1)
-        self.addCleanup(service.close)
-        service.json("quota", "create", "api", "--mode", "central", "--rate", "1/d", "--burst", "1000",
-                     "--decision-timeout", "10s")
-        agent = Agent(self.path("agent.log"),
-                      ["--endpoints", service.endpoints, "--pools", "api", "--first-lease-wait", "10s"], {})
-        self.addCleanup(self.end, agent)
-        connection = Resp(agent.resp, 3)
-        self.addCleanup(connection.close)
-        connection.raw((command("HOLDFAST.ALLOW", "api") + command("HOLDFAST.ALLOW", "api", 1, "WAIT", 1000)) * 50)
-        replies = [connection.reply() for _ in range(100)]
-        self.assertEqual([reply["allowed"] for reply in replies[::2]], [1] * 50)
-        for reply in replies[1::2]:
-            self.assertIn("feature level 6", str(reply))
-        service.json("feature-level", "6")
-        self.assertEqual(agent.allow("api", wait="1s").json["remaining"], 949)
-
-    def test_a_server_that_would_ignore_a_window_never_gets_the_refund(self) -> None:
-        messages = rpc_classes.messages_of("proto", "holdfast/v1/central_quota.proto")
-        spec = {"tokens": 9000, "period_seconds": 1, "burst": 9000, "allow_refund": True, "timeout": {"seconds": 10}}
-        pool = messages["holdfast.v1.CentralPool"](exists=True, spec=spec).SerializeToString()
-        taken = messages["holdfast.v1.TakeResponse"](results=[{"admitted": True}]).SerializeToString()
-        takes: list[bytes] = []
-
-        def take(request: bytes, _: Any) -> bytes:
-            takes.append(request)
-            return taken
-
-        # Like release 0.2.0, this server has none of the methods of feature level 6.
-        server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), handlers=[grpc.method_handlers_generic_handler(
-            "holdfast.v1.CentralQuota", {"DescribeCentralPool": grpc.unary_unary_rpc_method_handler(lambda *_: pool),
-                                         "Take": grpc.unary_unary_rpc_method_handler(take)})])
-        address = f"127.0.0.1:{harness.free_port()}"
-        server.add_insecure_port(address)
-        server.start()
-        self.addCleanup(server.stop, None)
-        agent = Agent(self.path("agent.log"), ["--endpoints", address, "--pools", "api", "--first-lease-wait", "10s"],
-                      {})
-        self.addCleanup(self.end, agent)
-        self.assertEqual((agent.allow("api", action="refund", window=60).json["field"], takes), ("level", []))
-        self.assertEqual((agent.allow("api", action="refund").status, len(takes)), (200, 1))
 
 
 class Rights(LimiterTest):

@@ -1,4 +1,4 @@
-"""Bills customers from the exports of a real server whose date the test sets."""
+"""Bills customers from the exports of a real server with default settings, whose date the test sets."""
 
 import csv
 import datetime
@@ -36,7 +36,6 @@ class Billing(harness.TestCase):
                 for row in csv.DictReader(io.StringIO(self.quota("usage month --closed --csv").out))}
 
     def test_merged_exports_bill_a_cancelled_customer_once(self):
-        self.holdfast.json("feature-level", "7")
         self.quota(f"set month {CUSTOMER} --limit 100000 --start-day 15")
         window = self.month.allow(CUSTOMER, cost=80_000)[1]["window"]
         self.set_date("2031-02-15")
@@ -53,28 +52,38 @@ class Billing(harness.TestCase):
         last = self.export()
         self.assertLessEqual(first.items(), last.items())
         self.assertEqual(list(last.values()), [
-            (CUSTOMER, "2031-01-15T00:00:00Z", "2031-02-15T00:00:00Z", "100000", "80000", "0"),
-            (CUSTOMER, "2031-02-15T00:00:00Z", "2031-03-15T00:00:00Z", "100000", "5000", "-2.5"),
-            (CUSTOMER, "2031-03-15T00:00:00Z", "2031-04-01T00:00:00Z", "549", "1", "0")])
+            (CUSTOMER, "2031-01-15T00:00:00Z", "2031-02-15T00:00:00Z", "100000", "80000", "0", "false"),
+            (CUSTOMER, "2031-02-15T00:00:00Z", "2031-03-15T00:00:00Z", "100000", "5000", "-2.5", "false"),
+            (CUSTOMER, "2031-03-15T00:00:00Z", "2031-04-01T00:00:00Z", "549", "1", "0", "false")])
         self.assertRegex(min(last), r"^month/[0-9a-f]{30}/\d+$")
         periods = self.holdfast.json("quota", "usage", "month", CUSTOMER, "--closed")["periods"]
         self.assertEqual([(period["id"], period["adjustment_milli"]) for period in periods],
                          list(zip(last, (0, -2500, 0))))
-        self.assertRegex(self.quota("usage month --closed").out, rf"100,000 +5,000 +-2\.5  {CUSTOMER}\n")
+        self.assertRegex(self.quota("usage month --closed").out, rf"100,000 +5,000 +-2\.5  - +{CUSTOMER}\n")
         self.quota("set month --no-store-keys")
         self.assertEqual({key: row[0] for key, row in self.export().items()}, dict.fromkeys(last, ""))
 
-    def test_raising_the_level_keeps_the_previous_month(self):
-        self.month.allow("free", cost=7)
-        self.set_date("2031-02-02")
-        self.assertIn("feature-level 7", self.quota("usage month --closed", code=64).err)
-        self.assertIn("feature-level 7", str(self.month.once("/v1/quota/central/usage", closed=True)))
-        self.month.set_plan("paid", 5000)
-        self.assertIn("feature-level 7", self.quota("set month paid --remove").err)
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 6)
-        self.holdfast.json("feature-level", "7")
+    def test_a_downgrade_leaves_at_worst_an_empty_bucket(self):
+        self.quota("create rate --per-key --rate 60/h")
+        self.quota("set rate acme --rate 5000/h")
+        self.quota("take rate acme --cost 3000")
+        self.quota("set rate acme --remove")
+        self.assertLessEqual(self.holdfast.json("quota", "take", "rate", "acme", code=75)["retry_after_ms"], 60_000)
+
+    def test_a_job_that_bills_the_previous_window_sees_a_cancelled_plan_once(self):
+        self.quota("set month acme --limit 100000/month --start-day 15")
+        self.quota("take month acme --cost 80000")
+        bills = {}
+        for day in ("2031-02-15", "2031-02-16", "2031-03-01", "2031-03-16"):
+            self.set_date(day)
+            for row in csv.DictReader(io.StringIO(self.quota("usage month --csv").out)):
+                if float(row["previous_used"] or 0):
+                    bills[row["previous_start"]] = row["previous_used"]
+            if day == "2031-02-15":
+                self.quota("set month acme --remove")
+        self.assertEqual(bills, {"2031-01-15T00:00:00Z": "80000"})
         self.assertEqual(list(self.export().values()),
-                         [("free", "2031-01-01T00:00:00Z", "2031-02-01T00:00:00Z", "1000", "7", "0")])
+                         [("acme", "2031-01-15T00:00:00Z", "2031-02-15T00:00:00Z", "100000", "80000", "0", "false")])
 
     def test_a_limit_is_raised_over_http_without_moving_the_billing_day(self):
         self.quota("set month acme --limit 100000 --start-day 15")
@@ -82,7 +91,6 @@ class Billing(harness.TestCase):
                                                  "keep_start_day": True}])
         self.assertEqual(self.holdfast.json("quota", "usage", "month", "acme")["plan"],
                          {"tokens_milli": 500_000 * TOKEN, "start_day": 15})
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 7)
 
     def test_the_response_to_a_charge_says_what_is_not_owed(self):
         self.assertNotIn("capped", self.month.allow("acme", cost=1500, action="charge")[1])

@@ -1,11 +1,8 @@
 """Tests `holdfast quota` with central pools, on a real server."""
 
-import concurrent.futures
 import datetime
-from typing import Any
 
 from lib import harness
-from lib.rpc_classes import grpc
 
 DEFAULTS = {"allow_refund": False, "shadow": False, "on_unavailable": "deny", "decision_timeout_ms": 500}
 
@@ -30,7 +27,7 @@ class CentralPools(harness.TestCase):
         self.assertEqual(self.quota("create", "api", "--mode", "central", "--per-key", "--limit", "1000/month"), {
             "outcome": "OK", "pool": "api", "mode": "central", "per_key": True, "window": "month",
             "tokens_milli": 1_000_000, "window_offset_ms": 0, "max_keys": 2_000_000, "max_debt_milli": 1_000_000,
-            **DEFAULTS, "feature_level_raised_to": 5})
+            **DEFAULTS})
         self.assertRegex(self.text("get", "api"), r"(?m)^admits +up to 1,000 per key in each calendar month \(UTC\)$")
         self.assertEqual(self.quota("create", "api", "--limit", "1/h", code=64)["outcome"], "POOL_EXISTS")
 
@@ -82,7 +79,7 @@ class CentralPools(harness.TestCase):
 
     def test_both_modes_are_listed_and_deleted(self) -> None:
         self.quota("create", "b", "--rate", "5/s", "--burst", "50", "--regions", "eu")
-        self.assertEqual([pool["pool"] for pool in self.quota("list")["pools"]], ["b"])  # Below feature level 5.
+        self.assertEqual([pool["pool"] for pool in self.quota("list")["pools"]], ["b"])
         for command in ("get", "set", "delete", "explain", "take"):
             self.assertEqual(self.quota(command, "a", code=64), {"outcome": "POOL_NOT_FOUND", "pool": "a"})
         for name in "ac":
@@ -128,7 +125,7 @@ class CentralPools(harness.TestCase):
                 ("--rate 5/s --burst 5 --regions eu --allow-refund", "allow_refund", "for central pools"),
                 ("--rate 5/s", "burst", "--mode central")):
             self.assert_rejected(f"create api {options}", field, contains)
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 1)
+        self.assertEqual(self.quota("list")["pools"], [])
 
     def test_a_command_that_does_not_fit_the_pool_names_its_field(self) -> None:
         self.quota("create", "leased", "--rate", "5/s", "--burst", "50", "--regions", "eu")
@@ -182,41 +179,6 @@ class CentralPools(harness.TestCase):
         self.assertRegex(take("deny", "ann").out, r"key +ann\nreason +UNAVAILABLE\nretry_after .*\n$")
         fields = take("allow", "ann", "--json").json
         self.assertEqual((fields["counted"], fields["remaining_milli"], fields["reset_after_ms"]), (False, 0, 0))
-
-
-class WithoutCentralQuota(grpc.GenericRpcHandler):
-    """Forwards calls to a server, but lacks the methods of central pools, as an older release does."""
-
-    def __init__(self, channel: Any) -> None:
-        self.channel = channel
-
-    def service(self, details: Any) -> Any:
-        if "CentralQuota" in details.method:
-            return None
-        return grpc.unary_unary_rpc_method_handler(lambda request, _: self.channel.unary_unary(details.method)(request))
-
-
-class OlderServer(harness.TestCase):
-    def test_leased_pools_work_and_central_ones_are_explained(self) -> None:
-        holdfast = self.server()
-        holdfast.json("feature-level", "2")
-        channel = grpc.insecure_channel(holdfast.address)
-        self.addCleanup(channel.close)
-        older = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [WithoutCentralQuota(channel)])
-        address = f"127.0.0.1:{harness.free_port()}"
-        older.add_insecure_port(address)
-        older.start()
-        self.addCleanup(older.stop, None)
-
-        def quota(line: str) -> harness.Answer:
-            return harness.run("quota", *line.split(), "--endpoints", address, "-o", "json")
-
-        for line in ("create api --rate 5/s --burst 50 --regions eu", "set api --burst 60", "get api", "list",
-                     "top --once", "explain api --region eu", "delete api"):
-            self.assertEqual(quota(line).code, 0, line)
-        for command in ("get", "set", "delete", "explain", "take"):
-            self.assertEqual(quota(f"{command} none").json["outcome"], "POOL_NOT_FOUND", command)
-        self.assert_error(quota("create plan --limit 5/h"), 64, field="mode", contains="the server does not support")
 
 
 if __name__ == "__main__":

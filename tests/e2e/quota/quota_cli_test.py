@@ -1,12 +1,14 @@
-"""Tests `holdfast quota`, which manages quota pools, on a real server."""
+"""Tests `holdfast quota`, which manages quota pools, on a real server, and `holdfast feature-level`."""
 
+import concurrent.futures
 import json
-import re
 import unittest
 import urllib.request
+from typing import Any
 
 from lib import harness
 from lib.cluster import Cluster
+from lib.rpc_classes import grpc, messages_of
 
 SIZE = {"rate_milli": 500_000, "burst_milli": 6_000_000}
 MINUTE = "up to 36,000 in any one minute"
@@ -28,24 +30,18 @@ class Quota(harness.TestCase):
         with urllib.request.urlopen(request, timeout=harness.DEADLINE) as reply:
             return json.load(reply)
 
-    def test_create_raises_the_level_of_a_single_server_once(self) -> None:
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 1)
+    def test_create_prints_the_pool(self) -> None:
         created = self.create()
         self.assertEqual(created, {
             "outcome": "OK", "pool": "api", "mode": "leased", **SIZE, "any_minute_milli": 36_000_000,
             "lease_ms": 10_000, "reserve_milli": 0, "unfunded": False, "shadow": False,
-            "regions": [{"region": name, "weight": 1} for name in "abc"], "in_force": SIZE,
-            "feature_level_raised_to": 2})
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 2)
-        self.assertNotIn("feature_level_raised_to", self.create("other"))
+            "regions": [{"region": name, "weight": 1} for name in "abc"], "in_force": SIZE})
 
     def test_text_says_what_a_minute_may_see(self) -> None:
         words = ("api", "--rate", "30,000/min", "--burst", "6k", "--regions", "a,b")
         created = self.holdfast.run("quota", "create", *words)
         self.assertEqual(created.code, 0, created)
-        self.assertIn("raised to 2", created.out)
         shown = self.holdfast.run("quota", "get", "api")
-        self.assertNotIn("raised", shown.out)
         for answer in (created, shown):
             self.assertRegex(answer.out, rf"(?m)^admits +{MINUTE}$")
             self.assertRegex(answer.out, r"(?m)^rate +500/s$")
@@ -62,7 +58,6 @@ class Quota(harness.TestCase):
     def test_set_changes_only_what_is_named(self) -> None:
         created = self.create("api", "--lease", "20s", "--reserve", "500", "--unfunded", "--shadow", "--weight", "a=2",
                               "--floor", "a=15/s", "--floor-burst", "a=100")
-        created.pop("feature_level_raised_to")
         self.assertEqual(created["regions"][0],
                          {"region": "a", "weight": 2, "floor_rate_milli": 15_000, "floor_burst_milli": 100_000})
         self.assertEqual(created["any_minute_milli"], 37_500_000)  # three reserves on top
@@ -145,12 +140,6 @@ class Quota(harness.TestCase):
         self.assertEqual(missing.code, 64, missing)
         self.assertIn("--rate", missing.err)
 
-    def test_feature_level(self) -> None:
-        self.assertEqual(self.holdfast.json("feature-level", "2"), {"accepted": True, "feature_level": 2})
-        self.assertEqual(self.holdfast.json("feature-level", "1", code=75), {"accepted": False, "feature_level": 2})
-        self.assert_error(self.holdfast.run("feature-level", "99999999999", "-o", "json"), 64)
-        self.assertNotIn("feature_level_raised_to", self.create())
-
     def test_completion(self) -> None:
         def completed(line: str) -> list:
             return harness.run("__complete", env={"COMP_LINE": line}).out.split()
@@ -175,29 +164,80 @@ class Access(harness.TestCase):
         admin, user = ({"HOLDFAST_TOKEN_FILE": self.path(role)} for role in ("admin", "user"))
         create = ("quota", "create", "api", "--rate", "5/s", "--burst", "5", "--regions", "a")
         self.assert_error(holdfast.run(*create, "-o", "json", env=user), 77)
-        self.assertEqual(holdfast.json("status", env=admin)["feature_level"], 1)
         self.assertEqual(holdfast.json(*create, env=admin)["outcome"], "OK")
         self.assertEqual(holdfast.json("quota", "get", "api", env=user)["burst_milli"], 5000)
         self.assert_error(holdfast.run("quota", "delete", "api", "-o", "json", env=user), 77)
 
 
 class OnACluster(unittest.TestCase):
-    def test_it_says_what_to_type(self) -> None:
+    def test_a_new_cluster_accepts_pools_and_reaches_the_newest_level(self) -> None:
         cluster = Cluster()
         self.addCleanup(cluster.close)
-        create = ("quota", "create", "api", "--rate", "5/s", "--burst", "5", "--regions", "a")
-        node = cluster.nodes[0]
-        harness.wait_until(lambda: len(((cluster.status(0) or {}).get("node") or {}).get("nodes", [])) > 1,
-                           "the other nodes", 120)
-        refused = node.run(*create)
-        self.assertEqual(refused.code, 64, refused)
-        step = re.search(r"run `holdfast ([^`]+)`", refused.err)
-        self.assertIsNotNone(step, refused)
-        raised = harness.run(*step.group(1).split())
-        self.assertEqual(raised.code, 0, raised)
-        created = node.run(*create)
-        self.assertEqual(created.code, 0, created)
-        self.assertNotIn("raised", created.out)
+        cluster.json("quota", "create", "api", "--rate", "5/s", "--burst", "5", "--regions", "a")
+        cluster.json("quota", "create", "plan", "--per-key", "--limit", "5/month", "--store-keys")
+        cluster.nodes[cluster.wait_leader()].kill()
+        self.assertEqual(cluster.json("feature-level", "7", "--timeout", "25s")["accepted"], True)
+
+
+class FeatureLevel(harness.TestCase):
+    def test_a_new_server_has_reached_every_level(self) -> None:
+        holdfast = self.server()
+        level = holdfast.json("status")["feature_level"]
+        self.assertGreaterEqual(level, 8)
+        self.assertEqual(holdfast.json("feature-level"), {"feature_level": level})
+        for reached in (1, 5, level):
+            self.assertEqual(holdfast.json("feature-level", str(reached)), {"accepted": True, "feature_level": level})
+        for unknown in (level + 1, 99999999999):
+            self.assert_error(holdfast.run("feature-level", str(unknown), "-o", "json"), 64)
+
+    def scripted(self, statuses: list[Any], set_level: Any = None) -> list[str]:
+        """Starts a node that reports these statuses, and then repeats the last. Returns the options that reach it.
+
+        A status code stands for a failure. `set_level` is the response to SetFeatureLevel.
+        """
+        messages = messages_of("proto", "holdfast/v1/admin.proto")
+
+        def respond(name: str, fields: Any, context: Any) -> bytes:
+            if isinstance(fields, grpc.StatusCode):
+                context.abort(fields, "scripted failure")
+            return messages[f"holdfast.v1.{name}Response"](**fields).SerializeToString()
+
+        methods = {
+            "GetStatus": lambda _, context: respond("GetStatus", statuses.pop(0) if statuses[1:] else statuses[0],
+                                                    context),
+            "SetFeatureLevel": lambda _, context: respond("SetFeatureLevel", set_level or {"level": 7}, context)}
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [grpc.method_handlers_generic_handler(
+            "holdfast.v1.Admin", {name: grpc.unary_unary_rpc_method_handler(call) for name, call in methods.items()})])
+        address = f"127.0.0.1:{harness.free_port()}"
+        server.add_insecure_port(address)
+        server.start()
+        self.addCleanup(server.stop, None)
+        return ["--endpoints", address, "-o", "json"]
+
+    def test_it_waits_through_an_outage_and_the_refusals_of_the_leader(self) -> None:
+        for refusal in (None, grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED):
+            node = self.scripted([{"feature_level": 7}, grpc.StatusCode.UNAVAILABLE, {"feature_level": 7},
+                                  {"feature_level": 8}], refusal)
+            answer = harness.run("feature-level", "8", "--timeout", "25s", *node)
+            self.assertEqual((answer.code, answer.json), (0, {"accepted": True, "feature_level": 8}), refusal)
+
+    def test_after_the_timeout_it_says_what_holds_the_level_back(self) -> None:
+        alarms = [{"code": "DISK_ALMOST_FULL", "message": "unrelated"},
+                  {"code": "FEATURE_LEVEL_HELD_BACK", "subject": "n3", "message": "n3 is behind", "next_step": "do"}]
+        answer = harness.run("feature-level", "8", "--timeout", "2s",
+                             *self.scripted([{"feature_level": 7, "alarms": alarms}]))
+        self.assertEqual((answer.code, answer.json), (75, {
+            "accepted": False, "feature_level": 7, "why": "n3 is behind",
+            "node_alarms": [{"code": "FEATURE_LEVEL_HELD_BACK", "subject": "n3", "alarm": "n3 is behind",
+                             "next": "do"}]}))
+
+    def test_a_server_that_rises_only_on_request_is_asked(self) -> None:
+        answer = harness.run("feature-level", "7", *self.scripted([{"feature_level": 1}], {"level": 7}))
+        self.assertEqual((answer.code, answer.json), (0, {"accepted": True, "feature_level": 7}))
+
+    def test_a_service_that_never_responds_is_unavailable(self) -> None:
+        self.assert_error(harness.run("feature-level", "8", "--timeout", "1s", "-o", "json", "--endpoints",
+                                      f"127.0.0.1:{harness.free_port()}"), 69)
 
 
 if __name__ == "__main__":

@@ -18,10 +18,6 @@ ONE_A_DAY = {"tokens": 1000, "period_seconds": DAY, "burst": 1000, "per_key": Tr
 
 
 class CentralTest(AgentTest):
-    def setUp(self) -> None:
-        super().setUp()
-        self.post("/v1/feature-level/set", {"level": 5})
-
     def connect(self, address: str) -> Peer:
         peer = Peer(address)
         self.addCleanup(peer.close)
@@ -112,8 +108,6 @@ class EveryFront(CentralTest):
 
 
 class WholeDecision(CentralTest):
-    """The server starts at feature level 5, and raises it when a request needs that."""
-
     def monthly(self, pool: str) -> None:
         """Creates a pool of 100 for each key, whose months begin about two weeks from today."""
         offset = (datetime.datetime.now(datetime.timezone.utc).day + 13) % 28 * DAY
@@ -383,7 +377,6 @@ class WithIdentities(harness.TestCase):
             token = {"Authorization": f"Bearer the-token-of-{name}-0123456789"} if name else {}
             return peer.call("GET" if body is None else "POST", target, body, {**JSON, **token}).status
 
-        self.assertEqual(send("root", "/v1/feature-level/set", {"level": 5}), 200)
         for pool in ("web/daily", "billing"):
             self.assertEqual(send("root", "/v1/quota/central/set", {"pool": pool, "spec": ONE_A_DAY}), 200)
         for name, pool, status in (("", "web/daily", 401), ("viewer", "web/daily", 403), ("proxy", "billing", 403),

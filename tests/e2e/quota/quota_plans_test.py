@@ -28,9 +28,6 @@ class PlansCase(harness.TestCase):
     def run_quota(self, line: str, *words: str) -> harness.Answer:
         return self.holdfast.run("quota", *line.split(), *words)
 
-    def level(self) -> int:
-        return self.holdfast.json("status")["feature_level"]
-
     def file(self, text: str, encoding: str = "utf-8") -> str:
         with open(self.path("plans.csv"), "w", encoding=encoding, newline="") as file:
             file.write(text)
@@ -45,7 +42,7 @@ class OneKey(PlansCase):
         self.quota("take plan acme --cost 80")
         first = self.run_quota("set plan --key acme --limit 10/month")
         self.assertRegex(first.out, r"(?m)^plan +10/month$")
-        self.assertIn("raised to 6", first.err)
+        self.assertEqual(first.err, "")
         self.quota("take plan acme", code=75)
         self.quota("take plan other --cost 50")
         changed = self.quota(f"set plan acme --start-day {FAR_DAY}")
@@ -83,10 +80,9 @@ class OneKey(PlansCase):
             self.assert_error(self.run_quota("set plan --limit 0/month --json", *empty_key), 64, contains="empty")
         self.assertEqual(self.quota("set plan a --remove")["change"], "none")
         self.quota("set plan --no-store-keys")
-        self.assertEqual(self.level(), 5)
 
     def test_a_limit_of_zero_refuses_everything(self) -> None:
-        self.assertEqual(self.quota("create closed --per-key --rate 0/s")["feature_level_raised_to"], 6)
+        self.quota("create closed --per-key --rate 0/s")
         self.quota("set closed paying --rate 5/s")
         self.quota("take closed paying")
         self.quota("set plan banned --limit 0/month")
@@ -104,7 +100,7 @@ class OneKey(PlansCase):
         self.assertIn("--burst 50 ", self.quota("set bucket acme --rate 50/min")["warning"])
 
     def test_a_month_can_begin_on_the_31st(self) -> None:
-        self.assertEqual(self.quota("create late --limit 10/month --window-offset 30d")["feature_level_raised_to"], 6)
+        self.quota("create late --limit 10/month --window-offset 30d")
         self.quota("set plan acme --start-day 31")
         for bucket in ("late", "plan acme"):
             start = datetime.datetime.fromtimestamp(self.quota(f"take {bucket}")["window_start"], datetime.timezone.utc)
@@ -121,10 +117,7 @@ class OneKey(PlansCase):
 
 
 class Usage(PlansCase):
-    def test_overage_is_counted_from_level_6(self) -> None:
-        self.assertIn("holdfast feature-level 7", self.run_quota("usage plan").err)
-        self.assertEqual(self.level(), 5)
-        self.holdfast.json("feature-level", "6")
+    def test_overage_is_counted(self) -> None:
         self.quota("charge plan acme --cost 350")
         self.quota("charge plan acme --cost 0.30000000000000004")
         self.quota("charge plan acme --cost 1e-7")
@@ -136,7 +129,6 @@ class Usage(PlansCase):
         self.assertEqual(self.quota("get plan acme")["used_milli"], 350_301)
 
     def test_a_refund_corrects_the_window_that_it_names(self) -> None:
-        self.holdfast.json("feature-level", "6")
         self.quota("create short --limit 100/3s --allow-refund")
         window = self.quota("take short --cost 40")["window_start"]
         self.quota(f"refund short --cost 5 --window {window - 3600}")
@@ -149,6 +141,19 @@ class Usage(PlansCase):
         self.assertEqual(harness.wait_until(previous, "the next window"), {
             "used_milli": 25_000, "limit_milli": 100_000, "remaining_milli": 75_000, "window_start": window,
             "window_end": window + 3})
+
+    def test_an_export_marks_a_period_that_may_have_been_billed(self) -> None:
+        page = messages_of("proto", "holdfast/v1/central_quota.proto")["holdfast.v1.ListKeyUsageResponse"](keys=[
+            {"key": "acme", "closed": [{"used": 7000, "start": 0, "end": 86400, "maybe_billed": True},
+                                       {"used": 9000, "start": 86400, "end": 172800}]}]).SerializeToString()
+        relay = Relay(self, lambda method, request, _, forward: page if method == "ListKeyUsage" else forward(request))
+        as_json = relay.words("usage plan --closed")
+        as_text = [word for word in as_json if word != "--json"]
+        self.assertEqual([period["maybe_billed"] for period in harness.run(*as_json).json["periods"]], [True, False])
+        self.assertEqual([row[-1] for row in csv.reader(io.StringIO(harness.run(*as_text, "--csv").out))],
+                         ["maybe_billed", "true", "false"])
+        self.assertEqual([line.split()[-2] for line in harness.run(*as_text).out.splitlines()],
+                         ["maybe_billed", "yes", "-"])
 
     def test_a_refund_accepts_the_window_of_an_export(self) -> None:
         seconds = self.quota("take plan acme --cost 40")["window_start"]
@@ -165,7 +170,7 @@ class Usage(PlansCase):
         listed = self.run_quota("usage plan --json")
         self.assertEqual(listed.json["keys"][0]["key_hash"], hashlib.sha256(LONG_KEY.encode()).hexdigest()[:30])
         self.assertEqual(listed.err.count("--store-keys"), 1)
-        self.assertEqual(self.quota("set plan --store-keys")["feature_level_raised_to"], 6)
+        self.quota("set plan --store-keys")
         self.quota("set plan --limit 50/month")
         self.quota("take plan", LONG_KEY)
         self.assertRegex(self.run_quota("usage plan").out, rf"(?m)^ +2 +50 +48 .* {LONG_KEY}$")
@@ -230,7 +235,7 @@ class Import(PlansCase):
         self.assertEqual(answer.code, 64)
         self.assertRegex(answer.err, r"line 602: .*line 9.*\n.*line 603: .*rounded.*\n.*nothing was imported")
         self.quota("import plan --dry-run", self.file(f"key,limit\n{rows}"))
-        self.assertEqual((self.plans(), self.level()), ({}, 5))
+        self.assertEqual(self.plans(), {})
 
     def test_many_rows_take_several_calls_and_pages(self) -> None:
         days = {f"k{number}": number % 31 + 1 for number in range(2300)}
@@ -291,38 +296,6 @@ class Interrupted(PlansCase):
     def test_an_import_that_ends_before_its_first_rows_says_so(self) -> None:
         answer = self.import_with(lambda _, command: command.send(signal.SIGINT), "DescribeCentralPool", 1)
         self.assertEqual((answer.code, answer.json["note"]), (75, "nothing was imported"))
-
-
-class ReleasedServer(PlansCase):
-    def test_nothing_that_it_ignores_appears_to_work(self) -> None:
-        messages = messages_of("proto", "holdfast/v1/central_quota.proto")
-
-        def as_released(method: str, request: bytes, context: Any, forward: Any) -> bytes:
-            if method in ("SetKeyPlans", "ListKeyUsage"):
-                context.abort(grpc.StatusCode.UNIMPLEMENTED, "")
-            if method == "Take":
-                take = messages["holdfast.v1.TakeRequest"].FromString(request)
-                for field in ("wait", "window"):
-                    take.prices[0].ClearField(field)
-                request = take.SerializeToString()
-            if method != "DescribeCentralPool":
-                return forward(request)
-            pool = messages["holdfast.v1.CentralPool"].FromString(forward(request))
-            pool.ClearField("usage")
-            return pool.SerializeToString()
-
-        self.quota("create bucket --mode central --rate 1/d --burst 5")
-        self.quota("take plan acme --cost 5")
-        relay = Relay(self, as_released)
-        path = self.file("key,limit\na,5\n")
-        for line in ("set plan acme --limit 5/month", "set plan acme --remove", f"import plan {path}", "usage plan",
-                     "usage plan acme", "set plan --store-keys", "create new --per-key --limit 5/h --store-keys",
-                     "wait bucket", "refund plan acme --window 0"):
-            with self.subTest(line):
-                self.assert_error(harness.run(*relay.words(line)), 64, contains="newer than 0.2.0")
-        self.assertEqual(harness.run(*relay.words("get plan acme")).json["used_milli"], 5000)
-        self.assertEqual(self.quota("get bucket")["remaining_milli"], 5000)
-        self.quota("get new", code=64)
 
 
 if __name__ == "__main__":

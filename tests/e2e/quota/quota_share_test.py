@@ -21,10 +21,9 @@ def token_of(identity: str) -> str:
 
 
 class Shares(harness.TestCase):
-    def start(self, level: str) -> None:
-        """Starts a new server at this feature level, with the namespaces `busy` and `quiet`."""
+    def start(self) -> None:
+        """Starts a new server with the namespaces `busy` and `quiet`."""
         with open(self.path("config.toml"), "w", encoding="utf-8") as config:
-            config.write(f'initial_feature_level = "{level}"\n')
             for name, rights in IDENTITIES.items():
                 with open(self.path(name), "w", encoding="utf-8") as token:
                     token.write(token_of(name))
@@ -55,28 +54,26 @@ class Shares(harness.TestCase):
         self.command("root", "namespace", "set", "busy", "--quota-share-percent", str(percent))
 
     def test_a_new_namespace_gets_a_quarter_of_the_pools_on_demand(self) -> None:
-        self.start("latest")
+        self.start()
         self.assertTrue(self.take("busy", range(25_000))["admitted"])
         refused = self.take("busy", range(25_000, 25_001))
         self.assertEqual(refused["verdict"], "NO_POOL")
         self.assertIn("share of on-demand pools (policy quota_share_percent)", refused["cause"])
         self.assertTrue(self.take("quiet", range(1))["admitted"])
 
-    def test_an_existing_server_has_no_share_until_it_is_set(self) -> None:
-        self.start("6")
+    def test_a_share_applies_to_the_pools_that_exist_and_survives_a_restart(self) -> None:
+        self.start()
+        self.set_share(100)
         self.assertTrue(self.take("busy", range(1_001))["admitted"])
         self.assertNotIn("quota_share_percent", self.command("root", "namespace", "get", "busy")["policy"])
-        self.set_share(100)
-        self.assertEqual(self.command("root", "status")["feature_level"], 6)
         self.set_share(1)
-        self.assertEqual(self.command("root", "status")["feature_level"], 7)
         self.assertEqual(self.command("root", "namespace", "get", "busy")["policy"]["quota_share_percent"], 1)
         self.holdfast.restart()
         self.assertTrue(self.take("busy", range(1_000, 1_001))["admitted"])
         self.assertIn("quota_share_percent", self.take("busy", range(1_001, 1_002))["cause"])
 
     def test_the_administrator_of_a_namespace_is_refused_plans_beyond_its_share(self) -> None:
-        self.start("latest")
+        self.start()
         self.set_share(1)
         self.command("busy-admin", "quota", "create", "plan", "--per-key", "--limit", "5/month", "--namespace", "busy")
         for first in range(0, 10_000, 500):
@@ -89,7 +86,7 @@ class Shares(harness.TestCase):
         self.assertIn("share of plans or keys (policy quota_share_percent)", refused["limit"])
 
     def test_the_administrator_of_a_namespace_can_import_its_share_but_not_change_it(self) -> None:
-        self.start("latest")
+        self.start()
         for percent, code in ((25, 0), (50, 77)):
             with open(self.path("import.json"), "w", encoding="utf-8") as file:
                 json.dump({"namespaces": [{"namespace": "busy", "quota_share_percent": percent}]}, file)
@@ -109,21 +106,16 @@ class Shares(harness.TestCase):
                 for name in ("copy", "by-hand")]
 
     def test_an_exported_namespace_without_a_share_does_not_get_one_from_its_import(self) -> None:
-        self.start("latest")
+        self.start()
         self.set_share(100)
         self.assertEqual(self.import_a_copy_and_a_new_namespace(), [None, 25])
-
-    def test_an_import_does_not_raise_the_feature_level(self) -> None:
-        self.start("6")
-        self.assertEqual(self.import_a_copy_and_a_new_namespace(), [None, None])
-        self.assertEqual(self.command("root", "status")["feature_level"], 6)
 
     def test_quota_agents_are_refused_beyond_the_share(self) -> None:
         def start_agent(tenant: str, number: int) -> Any:
             return self.post(tenant, "/v1/quota/renew", {"namespace": tenant, "agent": f"agent-{number}",
                                                          "region": "eu", "start": 1, "first": True})
 
-        self.start("latest")
+        self.start()
         self.set_share(1)
         for number in range(40):
             self.assertIn("renewed", start_agent("busy", number))

@@ -26,7 +26,6 @@ class AtStandby(cluster_access_test.Certificates):
         self.nodes = [self.node(number, etcd, "--config", config, *self.files("node", "node"),
                                 "--set", f"tls.cert={self.path('node.pem')}",
                                 "--set", f"tls.key={self.path('node.key')}") for number in range(3)]
-        self.cli(self.leader(), "feature-level", "2")
         self.create("app/api")
 
     def status(self, node):

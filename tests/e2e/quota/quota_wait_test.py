@@ -54,13 +54,6 @@ class AtServer(harness.TestCase):
             with self.subTest(line):
                 self.assert_error(harness.run(*self.words(line)), 64, contains=contains)
 
-    def test_the_first_turn_raises_the_feature_level(self) -> None:
-        self.assertEqual(harness.run(*self.words("slow --wait 25h")).code, 64)
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 5)
-        # An agent does not tell its callers the level.
-        self.assertEqual("raised_to" in harness.run(*self.words("slow")).err, "--agent" not in self.target)
-        self.assertEqual(self.holdfast.json("status")["feature_level"], 6)
-
 
 class ThroughAgent(AtServer):
     def setUp(self) -> None:

@@ -218,7 +218,6 @@ class Limits(Case):
         self.assertEqual(get("/api/a", "127.0.0.2", {"X-Api-Key": "c"}).status, 503)
 
     def create_pools_per_client(self) -> None:
-        self.post("/v1/feature-level/set", {"level": 5})
         for pool in ("visitors", "customers"):
             self.central(pool, tokens=1000, period_seconds=3600, burst=2000, per_key=True)
 
@@ -254,7 +253,6 @@ class Limits(Case):
                 self.assertEqual(both.status, 400, both)
 
     def test_a_request_without_a_balance_gets_no_empty_header(self) -> None:
-        self.post("/v1/feature-level/set", {"level": 5})
         self.central("api", tokens=1000, period_seconds=3600, burst=100_000, allow_when_unavailable=True,
                      timeout="0.5s")
         agent = self.agent("eu", "--first-lease-wait", "20s")
