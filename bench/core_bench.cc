@@ -220,7 +220,7 @@ void HandOverToReaders(benchmark::State& state) {
     Machine machine;
     Applied applied;
     Batch batch = load.Tick(Millis(1));
-    batch.commands.push_back({"anonymous", "", core::SetFeatureLevel{core::kSharedLocksLevel}});
+    batch.commands.push_back({"anonymous", "", core::SetFeatureLevel{core::kFeatureLevelMax}});
     machine.Apply(batch, applied);
 
     batch = load.Acquires(1 + kReaders, Seconds(30));

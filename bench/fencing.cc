@@ -70,7 +70,6 @@ void ForEachDeployment(const PeersBenchOptions& options,
     client::ClientOptions client_options;
     client_options.endpoints = {endpoint};
     const Deployment deployment{mode, resp, Must(client::Client::Create(client_options))};
-    Must(deployment.client->SetFeatureLevel(3));
     measure(deployment);
   };
   auto server = Must(StartServer(options, {}, "holdfast"));

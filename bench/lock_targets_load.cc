@@ -58,15 +58,14 @@ class SingleServer {
   Result<double> Restart() {
     const LoadTime begin = LoadClock::now();
     process_.reset();
-    Result<LocalServer> started =
-        LocalServer::Start({.name = "holdfast",
-                            .command = {"env", "HOLDFAST_INITIAL_FEATURE_LEVEL=latest", program_,
-                                        "server", "--data-dir", directory_.path() + "/data",
-                                        "--listen", Listen(ports_[0]), "--resp", Listen(ports_[1])},
-                            .log_file = directory_.path() + "/log",
-                            .ready = [this] { return RespAnswers(ports_[1]); },
-                            .start_timeout = Seconds(120),
-                            .stop_signal = SIGKILL});
+    Result<LocalServer> started = LocalServer::Start(
+        {.name = "holdfast",
+         .command = {program_, "server", "--data-dir", directory_.path() + "/data", "--listen",
+                     Listen(ports_[0]), "--resp", Listen(ports_[1])},
+         .log_file = directory_.path() + "/log",
+         .ready = [this] { return RespAnswers(ports_[1]); },
+         .start_timeout = Seconds(120),
+         .stop_signal = SIGKILL});
     if (!started.ok()) {
       return started.error();
     }

@@ -23,7 +23,6 @@
 #include <unistd.h>
 
 #include "common/base/errors.h"
-#include "holdfast/v1/admin.grpc.pb.h"
 #include "holdfast/v1/quota.grpc.pb.h"
 #include "tools/bench/channel.h"
 #include "tools/load/cpu_usage.h"
@@ -144,11 +143,6 @@ class Agent {
 };
 
 Status CreatePools(const std::string& address, int pools, int regions) {
-  grpc::ClientContext context;
-  v1::SetFeatureLevelRequest level;
-  level.set_level(2);
-  v1::SetFeatureLevelResponse raised;
-  v1::Admin::NewStub(MakeChannel(address, 0))->SetFeatureLevel(&context, level, &raised);
   std::vector<std::thread> creators;
   std::atomic<int> failed = 0;
   for (int creator = 0; creator < kCreatorThreads; ++creator) {

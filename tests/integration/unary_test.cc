@@ -13,6 +13,7 @@
 #include "holdfast/v1/elections.grpc.pb.h"
 #include "holdfast/v1/locks.grpc.pb.h"
 #include "holdfast/v1/sessions.grpc.pb.h"
+#include "service/core/limits.h"
 #include "service/front/grpc/grpc_call.h"
 #include "tests/integration/server_fixture.h"
 #include "tests/support/wait_until.h"
@@ -218,11 +219,17 @@ TEST_F(UnaryTest, StatusAndFeatureLevel) {
   EXPECT_GE(status.batches(), 1U);
   EXPECT_TRUE(status.accepting_writes());
   EXPECT_GE(status.index(), 2U);
+  EXPECT_EQ(status.feature_level(), core::kFeatureLevelMax);
   v1::SetFeatureLevelRequest level;
-  level.set_level(status.feature_level());
   v1::SetFeatureLevelResponse set;
-  ASSERT_TRUE(Call(*admin_, &v1::Admin::Stub::SetFeatureLevel, level, set).ok());
-  EXPECT_TRUE(set.accepted());
+  for (const std::uint32_t reached : {1U, core::kFeatureLevelMax}) {
+    level.set_level(reached);
+    ASSERT_TRUE(Call(*admin_, &v1::Admin::Stub::SetFeatureLevel, level, set).ok());
+    EXPECT_TRUE(set.accepted());
+    EXPECT_EQ(set.level(), core::kFeatureLevelMax);
+  }
+  level.set_level(core::kFeatureLevelMax + 1);
+  EXPECT_FALSE(Call(*admin_, &v1::Admin::Stub::SetFeatureLevel, level, set).ok());
 }
 
 TEST_F(UnaryTest, HealthIsAnswered) {

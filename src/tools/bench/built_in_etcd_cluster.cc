@@ -157,7 +157,7 @@ Status BuiltInEtcdCluster::WriteFolders() const {
   return AddTenants();
 }
 
-// They are in the configuration, because earlier releases have no identities in the log.
+// The tenants are in the configuration, so they exist as soon as the nodes start.
 Status BuiltInEtcdCluster::AddTenants() const {
   for (const std::string& tenant : options().tenants) {
     HF_RETURN_IF_ERROR(WriteWithMode(TokenFile(tenant), ToHex(RandomId()), 0600));

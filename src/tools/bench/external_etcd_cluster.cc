@@ -124,10 +124,7 @@ LocalServer::Options ExternalEtcdCluster::NodeProcess(int node) const {
   LocalServer::Options start;
   start.name = fmt::format("node {}", node);
   start.log_file = fmt::format("{}/node{}.log", directory(), node);
-  // The level is in the environment, because an older program would refuse the setting.
-  start.command = {"env",
-                   "HOLDFAST_INITIAL_FEATURE_LEVEL=latest",
-                   options().holdfast,
+  start.command = {options().holdfast,
                    "server",
                    "--data-dir",
                    fmt::format("{}/node{}", directory(), node),

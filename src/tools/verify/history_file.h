@@ -19,8 +19,7 @@ struct History {
   Duration request_memory = Seconds(600);  // of the namespace
   bool limit_reached = false;              // recording ended early
   std::vector<check::ClientOp> operations;
-  // Only the rules for shared locks use it. It stays 0 in other runs, whose files released versions
-  // can therefore still read.
+  // Only the rules for shared locks use it. It stays 0 in other runs.
   Duration lock_delay{};
 };
 

@@ -51,22 +51,6 @@ Status Check(const WorkloadOptions& options) {
   return {};
 }
 
-// Returns why the service is not known to be at the feature level of shared locks, or "" if it is.
-std::string FindLevelProblem(client::Client& probe) {
-  const auto status = probe.GetStatus();
-  if (!status.ok()) {
-    return fmt::format("the feature level cannot be read ({}); --shared tries them anyway",
-                       status.error().message);
-  }
-  if (status->feature_level < core::kSharedLocksLevel) {
-    return fmt::format(
-        "they need feature level {}, and the service is at level {}; --shared lets a single server "
-        "raise its level",
-        core::kSharedLocksLevel, status->feature_level);
-  }
-  return {};
-}
-
 // A client with its connections.
 struct Member {
   std::unique_ptr<client::Client> patient;
@@ -182,15 +166,9 @@ class Run {
     return PrepareShared(**probe);
   }
 
-  // A shared request raises the feature level of a single server, which then cannot be downgraded.
-  // So none is sent unless the user has asked for it, or the level is known to be high enough.
   Status PrepareShared(client::Client& probe) {
     if (options_.shared == false) {
       why_not_shared_ = "--no-shared was given";
-    } else if (!options_.shared.has_value()) {
-      why_not_shared_ = FindLevelProblem(probe);
-    }
-    if (!why_not_shared_.empty()) {
       return {};
     }
     const Result<Duration> probed = Probe(probe, /*shared=*/true);

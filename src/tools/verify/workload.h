@@ -30,8 +30,8 @@ struct WorkloadOptions {
   std::size_t operations_max = 500'000;
   std::stop_token stop;           // ends it early
   std::FILE* progress = nullptr;  // null: none
-  // Whether to use shared locks too. True may raise the feature level of a single server, and the
-  // run fails if they are unavailable. By default they are used if the service has them already.
+  // Whether to use shared locks too. If this is true, the run fails without them. By default they
+  // are left out if the service does not support them.
   std::optional<bool> shared;
 };
 

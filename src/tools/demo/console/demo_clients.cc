@@ -156,7 +156,6 @@ Status StatusOf(const Result<T>& result) {
 }  // namespace
 
 Status SetUpService(client::Client& admin) {
-  constexpr std::uint32_t kLevelOfSharedLocks = 6;
   client::Policy fenced;
   fenced.protection = client::Guarantee::kFenced;
   fenced.lock_delay = Duration{};
@@ -171,8 +170,7 @@ Status SetUpService(client::Client& admin) {
   const std::vector<client::KeyPlanChange> plans{
       {"203.0.113.7", client::KeyPlan{20 * kOneRequest, 1, 100 * kOneRequest}},
       {"203.0.113.13", client::KeyPlan{.tokens = 0, .period_seconds = 1}}};
-  for (const Status& status : {StatusOf(admin.SetFeatureLevel(kLevelOfSharedLocks)),
-                               StatusOf(admin.CreateNamespace(kShop, fenced)),
+  for (const Status& status : {StatusOf(admin.CreateNamespace(kShop, fenced)),
                                StatusOf(admin.CreateNamespace(kBilling, {})),
                                StatusOf(admin.SetPool(kLeasedPool, payments, kShop)),
                                StatusOf(admin.SetCentralPool(kCentralPool, logins, kShop)),

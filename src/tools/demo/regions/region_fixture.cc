@@ -148,8 +148,7 @@ Status RegionFixture::StartRegion(int region) {
                             "--listen", endpoint, "--etcd", LoopbackAddress(etcd_port), "--node",
                             node, "--node-listen", LoopbackAddress(node_ports[i]), "--region", name,
                             "--global", JoinWithCommas(global_endpoints), "--set",
-                            "global.addresses=" + JoinWithCommas(remote_addresses),
-                            "--set=initial_feature_level=latest"});
+                            "global.addresses=" + JoinWithCommas(remote_addresses)});
   }
   return started;
 }
