@@ -178,8 +178,8 @@ class Facts:
         # A restore keeps the response of a grant only if its lease outlasts the request memory.
         client.request("/v1/namespaces/create", {
             "name": NAMESPACE, "policy": {"ttl_default": DAY, "ttl_max": DAY, "request_memory": "43200s"}})
-        # The upgrade tests also age a log of release 0.4.0 at feature level 1, which has only exclusive locks.
-        self._has_all_parts = max(status["feature_level"] for status in client.statuses().values()) > 1
+        # The upgrade tests also age logs of release 0.4.0 below feature level 7, with only exclusive locks.
+        self._has_all_parts = max(status["feature_level"] for status in client.statuses().values()) >= 7
         self._session = client.call("sessions/open", request_id="session", ttl=DAY)["opened"]["session_id"]
         self.grants = {"held": client.grant("held"), "in-session": client.grant("in-session", session_id=self._session)}
         self.refusals = 0  # The number of refused requests that the service remembers.

@@ -15,7 +15,7 @@ import time
 import urllib.request
 from unittest import mock
 
-from lib import ageing, agents, cluster, harness, lock_calls, regions, release
+from lib import ageing, agents, cluster, harness, lock_calls, regions, release, sites
 from lib.release import identity_of, output_of
 
 RATE, BURST = 100, 50
@@ -214,13 +214,8 @@ class UnderLoad(agents.TestCase):
 
     def assert_within_the_limit(self, loads):
         """Checks the bound of a leased pool in every interval that begins and ends with an admitted request."""
-        admitted = sorted((success[:2] for load in loads for success in load.successes), key=lambda times: times[1])
-        for start, _ in admitted:
-            count = 0
-            for began, ended in admitted:
-                count += began >= start
-                if count > BURST + RATE * max(0, ended - start):
-                    self.fail(f"{count} requests were admitted in {ended - start:.3f} s")
+        admitted = [{"sent": began, "received": ended} for load in loads for began, ended, _ in load.successes]
+        self.assertLessEqual(sites.exceeds_bound(admitted, RATE, BURST), 0)
         return len(admitted)
 
 
@@ -308,10 +303,11 @@ class RollingUpgrade(UnderLoad):
 
 class Regions(UnderLoad):
     def test_one_region_after_the_other(self):
-        """Clients in each region use the domains of both."""
+        """Only the first is at level 7. Clients in each region use the domains of both."""
         # The long validity prevents a promotion on a busy machine.
         world = self.enterContext(contextlib.closing(regions.World(*ageing.SETTINGS, "--set", "global.validity=20s")))
         first, second = world["a"], world["b"]
+        first.json("feature-level", str(PREVIOUS_LEVEL))
         self.start_load(first, first.endpoints)
         self.start_quota_load()
         turns = {}
