@@ -22,12 +22,12 @@ bool IsOfEngine(const core::Command& command) {
 
 std::string CheckSealedLevel(const core::Batch& batch, std::uint32_t level) {
   if (level < core::kFeatureLevelMin) {
-    return fmt::format("L1: entry {} leaves the log at feature level {}", batch.index, level);
+    return fmt::format("level: entry {} leaves the log at feature level {}", batch.index, level);
   }
   const auto of_client = std::ranges::find_if_not(batch.commands, IsOfEngine);
   if (of_client != batch.commands.end() && std::ranges::any_of(batch.commands, IsRise)) {
-    return fmt::format("L1: entry {} has {} together with a rise of the feature level", batch.index,
-                       core::NameOf(*of_client));
+    return fmt::format("level: entry {} has {} together with a rise of the feature level",
+                       batch.index, core::NameOf(*of_client));
   }
   return {};
 }
@@ -54,7 +54,7 @@ std::string RiseChecker::CheckBatch(const core::Batch& batch) const {
   for (const core::Command& command : batch.commands) {
     if (const auto* rise = std::get_if<core::SetFeatureLevel>(&command.body);
         rise != nullptr && rise->level > supported_ && !oldest_node_.empty()) {
-      return fmt::format("L2: entry {} raises the log to feature level {}, which {} lacks",
+      return fmt::format("level: entry {} raises the log to feature level {}, which {} lacks",
                          batch.index, rise->level, oldest_node_);
     }
   }

@@ -1,12 +1,9 @@
 // Checks when the feature level of a log rises:
 //
-//   L1  A leader's first batch brings the log to kFeatureLevelMin, and no client's command is
-//   sealed
-//       below that level or together with a rise.
-//   L2  A log rises further only to a level that all registered nodes have supported at once.
-//
-// L2 speaks of some earlier moment, because a node may register while the rise is on its way to
-// etcd.
+// - A leader's first batch brings the log to kFeatureLevelMin, and no client's command is sealed
+//   below that level or together with a rise.
+// - A log rises further only to a level that all registered nodes have supported at once. That may
+//   have been a moment ago, because a node can register while the rise is on its way to etcd.
 #pragma once
 
 #include <cstdint>
@@ -19,11 +16,11 @@
 
 namespace holdfast::sim {
 
-// Judges a batch that this program has sealed by L1, and returns the violation or an empty text.
-// `level` is that of the log after the batch.
+// Judges a batch that this program has sealed by the first rule, and returns the violation or an
+// empty text. `level` is that of the log after the batch.
 std::string CheckSealedLevel(const core::Batch& batch, std::uint32_t level);
 
-// Judges one log of a cluster by L2.
+// Judges one log of a cluster by the second rule.
 class RiseChecker {
  public:
   // Call this whenever the records of the nodes have changed.
