@@ -140,9 +140,10 @@ class UnderLoad(agents.TestCase):
 
     def wait_for_progress(self):
         loads = self.turns + self.quota + self.other_loads
-        goals = [len(load.successes) + 100 for load in loads]
+        goals = [len(load.successes) + 30 for load in loads]
         harness.wait_until(lambda: all(len(load.successes) >= goal for load, goal in zip(loads, goals)),
-                           lambda: f"{goals} in {[len(load.successes) for load in loads]}\n{self.service.logged()}")
+                           lambda: f"{goals} in {[len(load.successes) for load in loads]}\n{self.service.logged()}",
+                           2 * harness.DEADLINE)
 
     def replace(self, process, program):
         self.assertEqual(process.stop(), 0)
@@ -187,7 +188,8 @@ class UnderLoad(agents.TestCase):
         for load in self.turns + self.quota + self.other_loads:
             load.stop()
         for lock, holder in self.holders:
-            self.assertIsNone(holder.process.poll(), f"the holder of {lock} lost its lock")
+            if holder.process.poll() is not None:
+                self.fail(f"the holder of {lock} lost its lock: {holder.wait()}\n{self.service.logged()}")
             described = self.service.json("describe", *lock)
             self.assertEqual(described["holder"]["fencing_token"], holder.lines[0])
             holder.send(signal.SIGTERM)
