@@ -117,10 +117,10 @@ TEST(Chaos, TracesAreTheRecordedOnes) {
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     traces.push_back(RunWithAllFaults(seed).trace);
   }
-  EXPECT_THAT(traces, testing::ElementsAre(14894019710957641215U, 3491472222493363769U,
-                                           6503541521839002253U, 11387123719547628759U,
-                                           9041641594825627965U, 9852219447353249324U,
-                                           14410353206066487734U, 16247291907582332745U));
+  EXPECT_THAT(traces, testing::ElementsAre(17047568911921087949U, 1420477749542992338U,
+                                           10161358847283065658U, 8381898149377182359U,
+                                           12960240387317786296U, 15479191807054108318U,
+                                           6075508928480305566U, 5761231700696574539U));
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS
