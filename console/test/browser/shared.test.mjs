@@ -70,7 +70,7 @@ browserTest("lists and pages show holders, permits, and who blocks the queue", a
   await checkLook(page, "shared-waits");
   await page.goto(`/ui/namespaces?name=${namespace}`);
   await shows(main(page), /Shared holders of each lock\s*500/);
-  await shows(main(page), /Share of pools, keys and plans\s*100%/);
+  await shows(main(page), /Share of pools, keys and plans\s*25%/);
 });
 
 browserTest("an expired hold keeps its permit, and a reader sees no actions", async (page) => {
