@@ -31,7 +31,8 @@ AREAS = (
     Area("the deployed cluster", r"examples/haproxy/|tests/e2e/deployed/|console/test/browser/deployed",
          "e2e.deployed_(smoke|faults|shared_locks) e2e.deployed_conformance"),
     # These need no direct checks. The fixed part runs the unit tests, and plan.py finds changed slow tests.
-    Area("other tests", r"tests/(e2e|cluster|crash|model|scenario|trial_part)/|.*_test\.cc$|tests/[^/]*\.(txt|py)$"),
+    Area("other tests",
+         r"tests/(e2e|cluster|crash|model|old_logs|scenario|trial_part)/|.*_test\.cc$|tests/[^/]*\.(txt|py)$"),
     Area("the order simulator", r"src/tools/orders_sim/", "sim.orders"),
     Area("the simulator", r"tests/sim/|src/tools/(sim|check|scheduler)/", "sim[.].*traces e2e.verify sim[.](?!orders)"),
 

@@ -109,7 +109,7 @@ def lease_share(server: Recorder, agent: str) -> None:
 
 
 def set_pool(server: Recorder, pool: str, **spec: object) -> None:
-    response = server.post("quota/central/set", pool=pool, spec={**spec, "per_key": True})
+    response = server.post("quota/central/set", pool=pool, spec=dict(spec, per_key=True))
     expect(response.get("accepted"), response)
 
 
