@@ -66,8 +66,7 @@ def parse(name: str, text: str) -> Command:
             command.exit_codes = {int(code): meaning for code, meaning in
                                   (f"{left} {right}".strip().split(" ", 1) for left, right in rows)}
         elif block["heading"] == "Positionals" or rows[0][0].startswith("-"):
-            # An option without a description has no effect, and is accepted only for existing scripts.
-            command.options += [parse_option(left, right) for left, right in rows if right]
+            command.options += [parse_option(left, right) for left, right in rows]
         elif usage.endswith("SUBCOMMAND") and all(" " not in left for left, _ in rows):
             command.chapters[block["heading"]] = [f"{name} {left}" for left, _ in rows]
         else:

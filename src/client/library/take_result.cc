@@ -38,13 +38,8 @@ std::uint64_t PeriodOf(const DecidedBucket& bucket) {
   if (spec.window == LimitWindow::kNone || spec.window == LimitWindow::kFixed) {
     return spec.period_seconds;
   }
-  if (bucket.result.window.has_value()) {
-    return static_cast<std::uint64_t>(bucket.window_end) -
-           static_cast<std::uint64_t>(*bucket.result.window);
-  }
-  return EstimateCalendarWindowSeconds(spec.window == LimitWindow::kYear,
-                                       spec.window_offset_seconds, bucket.result.reset_after,
-                                       WallNow());
+  return static_cast<std::uint64_t>(bucket.window_end) -
+         static_cast<std::uint64_t>(bucket.result.window.value_or(bucket.window_end));
 }
 
 BucketHeaderState HeaderStateOf(bool admitted, const DecidedBucket& bucket) {

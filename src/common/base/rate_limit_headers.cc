@@ -142,18 +142,4 @@ RateLimitHeaders FormatRateLimitHeaders(std::span<const BucketHeaderState> bucke
   return writer.Finish();
 }
 
-std::uint64_t EstimateCalendarWindowSeconds(bool is_year, std::int64_t offset_seconds,
-                                            Duration reset_after, WallTime now) {
-  namespace chrono = std::chrono;
-  // A day before its end lies within the window, even if this clock differs from the server's.
-  const Duration ahead =
-      reset_after > Duration::zero() ? reset_after - chrono::days(1) : Duration::zero();
-  const chrono::year_month_day date(chrono::sys_days(chrono::floor<chrono::days>(
-      now.time_since_epoch() + ahead - chrono::seconds(offset_seconds))));
-  const unsigned days =
-      is_year ? (date.year().is_leap() ? 366U : 365U)
-              : static_cast<unsigned>((date.year() / date.month() / chrono::last).day());
-  return std::uint64_t{days} * 86'400;
-}
-
 }  // namespace holdfast

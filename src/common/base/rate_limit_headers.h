@@ -46,9 +46,4 @@ struct RateLimitHeaders {
 // Otherwise each pool has one item of its name. If buckets must be left out, the emptiest stay.
 RateLimitHeaders FormatRateLimitHeaders(std::span<const BucketHeaderState> buckets);
 
-// Estimates the length of the current calendar month or year, for a decision that does not name its
-// window. `reset_after` is zero if the end of the window is unknown.
-std::uint64_t EstimateCalendarWindowSeconds(bool is_year, std::int64_t offset_seconds,
-                                            Duration reset_after, WallTime now);
-
 }  // namespace holdfast

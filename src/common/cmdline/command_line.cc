@@ -288,6 +288,11 @@ Verb& Verb::Flag(const char* names, bool& out, const char* help) {
   return *this;
 }
 
+Verb& Verb::RetiredFlag(const char* name) {
+  last_ = app_->add_flag(name)->group("");
+  return *this;
+}
+
 Verb& Verb::Flag(const char* names, std::optional<bool>& out, const char* help) {
   last_ = app_->add_flag_function(
       names, [&out](std::int64_t sum) { out = sum > 0; }, help);

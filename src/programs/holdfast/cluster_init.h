@@ -24,7 +24,6 @@ struct InitOptions {
   std::vector<std::string> regions;
   std::vector<std::string> witnesses;
   std::optional<Duration> round_trip;
-  bool no_permit = false;  // It has no effect. Scripts for release 0.4.0 pass it.
   bool no_resolve = false;
 };
 

@@ -368,7 +368,7 @@ void AddInit(CommandLine& line) {
       .Pairs("--zone", init->zones, "MACHINE=ZONE for machines that can fail together; repeatable")
       .Number("--days", init->days,
               "How long the API's certificates are valid; they renew themselves (365)")
-      .Flag("--no-permit", init->no_permit, "")
+      .RetiredFlag("--no-permit")
       .Flag("--no-resolve", init->no_resolve, "Accept host names that do not resolve here")
       .Example(
           "holdfast cluster init --nodes a.example,b.example,c.example\n"

@@ -175,7 +175,7 @@ void AddServiceCommands(cli::CommandLine& line) {
       RunSetup)
       .Flag("--cloudformation", options->cloudformation,
             "Print a CloudFormation template instead of creating the tables")
-      .Flag("--upgrade", options->upgrade, "")
+      .RetiredFlag("--upgrade")
       .Number("--lanes", options->lanes,
               "Number of partitions of each index, from 8 to 256. It can only grow (8)")
       .Example("holdfast-orders setup --store dynamodb --region eu-west-1")

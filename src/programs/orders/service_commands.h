@@ -19,7 +19,6 @@ struct ServiceOptions {
   std::vector<std::string> from;
   AdminFlags source;  // How to reach the services that `from` names.
   std::optional<std::uint64_t> lanes;
-  bool upgrade = false;  // It has no effect, but the manual of 0.4.0 shows the flag.
   bool cloudformation = false;
   bool accept = false;
   bool mirror = false;

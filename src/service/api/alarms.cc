@@ -107,6 +107,19 @@ void AddReleaseAlarm(const engine::MemberStatus& member, const engine::PeerState
   }
 }
 
+// A running node reports a failure of that backup itself.
+void AddMissingBackupAlarm(const engine::MemberStatus& member, const engine::PeerState& peer,
+                           v1::GetStatusResponse& status) {
+  if (!peer.alive && peer.name != member.name && member.feature_level < core::kFeatureLevelMax &&
+      peer.record.upgrade_backup == engine::UpgradeBackup::kMissing &&
+      !engine::HasUpgradeBackup(member.peers) &&
+      engine::AllSupport(member.peers, core::kFeatureLevelMax)) {
+    AddAlarm(status, "FEATURE_LEVEL_HELD_BACK", peer.name,
+             "node " + peer.name + " is down, and has not taken the backup that precedes the rise",
+             "start it; if it is gone for good, run `holdfast node remove " + peer.name + "`");
+  }
+}
+
 void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
                    v1::GetStatusResponse& status) {
   constexpr Duration kFailoverWindow = Seconds(900);
@@ -120,6 +133,7 @@ void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
       AddDiskAlarms(peer, status);
     }
     AddReleaseAlarm(member, peer, status);
+    AddMissingBackupAlarm(member, peer, status);
     if (peer.alive && peer.name != member.name) {
       AddMachineAlarms(peer.name, peer.record.alarms, status);
     }

@@ -50,6 +50,17 @@ TEST(Alarms, ANodeOfAnEarlierReleaseIsNamed) {
   EXPECT_EQ(AlarmsOf(member), (std::vector<std::string>{"NODE_TOO_OLD b", "NODE_TOO_OLD c"}));
 }
 
+TEST(Alarms, ANodeThatIsDownAndOwesTheBackupIsNamed) {
+  engine::MemberStatus member;
+  member.feature_level = core::kFeatureLevelMin;
+  engine::PeerState& peer = member.peers.emplace_back();
+  peer.name = "b";
+  peer.record.feature_level_max = core::kFeatureLevelMax;
+  peer.record.upgrade_backup = engine::UpgradeBackup::kMissing;
+  EXPECT_EQ(AlarmsOf(member),
+            (std::vector<std::string>{"NODE_DOWN b", "FEATURE_LEVEL_HELD_BACK b"}));
+}
+
 TEST(Alarms, DamageNamesItsMachine) {
   engine::MemberStatus member;
   engine::PeerState& peer = member.peers.emplace_back();

@@ -44,7 +44,7 @@ void WriteTakeResult(const core::TakeResult& result, v1::TakeResult& out) {
   out.set_used(result.used);
   out.set_window_start(result.window.start);
   out.set_window_end(result.window.end);
-  if (result.pool_spec.has_value() || result.spec.NeedsPlansLevel()) {
+  if (result.pool_spec.has_value()) {
     WriteLimitSpec(result.spec, *out.mutable_limit());
   }
 }

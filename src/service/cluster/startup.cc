@@ -213,6 +213,9 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
 }
 
 StartupPlan PlanFounder(const LocalFacts& local) {
+  if (local.has_permit && !Planted(Bug::kKeepsPermit)) {
+    return Wait("the cluster is founded once its permit has been used up");
+  }
   StartupPlan plan;
   if (local.member.has_value()) {
     Membership record = local.membership;

@@ -299,8 +299,8 @@ void Engine::Committed() {
   const bool is_new_log = machine_->index() == 0;
   machine_->Apply(batch_, applied_);
   if (machine_->feature_level() != level_before && !is_new_log) {
-    log::Info("the log has risen from feature level {} to {}, which earlier releases cannot open",
-              level_before, machine_->feature_level());
+    log::Info("the log has risen from feature level {} to {}", level_before,
+              machine_->feature_level());
   }
   if (stats_.batches % kFleetCheckBatches == 0) {
     MeasureFleet();

@@ -40,14 +40,16 @@ void RegionLinks::Forward(const core::Region& to, engine::EngineInput&& input,
 
 void RegionLinks::Queue(const std::string& region, Channel& channel, engine::EngineInput&& input,
                         engine::EngineOutput& output) {
-  if (channel.link == 0 || channel.handshake.pending()) {
-    channel.awaiting_level.push_back(std::move(input));
-  } else if (const Status known = engine::CheckPeerLevel("region " + region, channel.peer_level,
-                                                         input.proposal.request);
-             known.ok()) {
+  const bool is_known = channel.link != 0 && !channel.handshake.pending();
+  const Status fits = engine::CheckPeerLevel("region " + region,
+                                             is_known ? channel.peer_level : core::kFeatureLevelMin,
+                                             input.proposal.request);
+  if (fits.ok()) {
     channel.forwarder.Accept(std::move(input), output);
+  } else if (is_known) {
+    output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, fits.error()});
   } else {
-    output.replies.emplace_back(input.front, engine::Reply{input.proposal.tag, known.error()});
+    channel.awaiting_level.push_back(std::move(input));
   }
 }
 
@@ -66,7 +68,7 @@ void RegionLinks::Flush(BootTime now, engine::EngineOutput& output) {
     if (channel.handshake.TimedOut(now.time_since_epoch())) {
       Disconnect(region, output);
     }
-    if (channel.link == 0 && !channel.awaiting_level.empty()) {
+    if (channel.link == 0 && (channel.forwarder.open() > 0 || !channel.awaiting_level.empty())) {
       HF_CHECK(!channel.addresses.empty(), "requests are queued only for a region with addresses");
       channel.link = ++last_link_;
       transport_.OpenLink(
@@ -111,6 +113,10 @@ void RegionLinks::OnFrame(std::uint64_t link, const std::string& frame, BootTime
       return Disconnect(found->first, output);
     }
     channel.peer_level = *level;
+    if (const Status supported = engine::CheckPeerRelease("region " + found->first, *level);
+        !supported.ok()) {
+      channel.forwarder.RefuseUnsent(supported.error(), output);
+    }
     for (engine::EngineInput& input : std::exchange(channel.awaiting_level, {})) {
       Queue(found->first, channel, std::move(input), output);
     }

@@ -22,8 +22,9 @@ class RegionLinks {
   RegionLinks(Transport& transport, std::size_t first_address)
       : transport_(transport), first_address_(first_address) {}
 
-  // Queues a request for a region. The next Flush sends it, once the link's handshake has told the
-  // other node's level. It fails with kUnsupported if that node is too old.
+  // Queues a request for a region. The next Flush sends it. A request that the previous release
+  // cannot decode waits for the link's handshake. It fails with kUnsupported if the other node is
+  // too old.
   void Forward(const core::Region& to, engine::EngineInput&& input, engine::EngineOutput& output);
   // Tells all regions that a request was abandoned, or that its front is gone.
   void Abandon(const engine::EngineInput& input, engine::EngineOutput& output);

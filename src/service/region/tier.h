@@ -51,15 +51,14 @@ struct RegionRecord {
   // The revision of the tier that the region's log has recorded.
   etcd::Revision logged_revision = 0;
   bool removed = false;
-  // Whether the region's AliasRecord is current. An older release drops this field when it writes
-  // the record, which is right, because it changes aliases without recording them.
+  // Whether the region's AliasRecord is current. It is absent from records of earlier releases.
   bool aliases_recorded = false;
 };
 
 struct DomainRecord {
   static constexpr std::size_t kMovesMax = 8;
   core::Domain domain = {};
-  std::vector<core::DomainMove> moves = {};  // Oldest first. An older release drops them.
+  std::vector<core::DomainMove> moves = {};  // Oldest first.
 };
 
 // What a new log of the region must know about one name.

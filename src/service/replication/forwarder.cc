@@ -6,8 +6,10 @@
 #include <fmt/core.h>
 
 #include "common/base/archive.h"
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/planted.h"
+#include "common/base/status_macros.h"
 #include "service/codec/forward_codec.h"
 #include "service/core/quota/agent_report.h"
 #include "service/core/validate.h"
@@ -67,12 +69,17 @@ const core::AgentReport* ReportIn(const Request& request) {
   return renew == nullptr ? nullptr : renew->report.get();
 }
 
-Status CheckPeerLevel(std::string_view peer, std::uint32_t peer_level, const Request& request) {
+Status CheckPeerRelease(std::string_view peer, std::uint32_t peer_level) {
   if (peer_level < core::kFeatureLevelMin) {
     return UnsupportedError(fmt::format(
         "{} runs a release older than {}, which cannot work beside this one: upgrade it", peer,
         core::kOldestPeerRelease));
   }
+  return {};
+}
+
+Status CheckPeerLevel(std::string_view peer, std::uint32_t peer_level, const Request& request) {
+  HF_RETURN_IF_ERROR(CheckPeerRelease(peer, peer_level));
   const std::uint32_t needed =
       std::visit([](const auto& any) { return core::LevelOf(any); }, request);
   if (needed > peer_level) {
@@ -201,6 +208,18 @@ void Forwarder::OnBroken(EngineOutput& output, std::optional<std::uint64_t> step
     }
     output.replies.emplace_back(open.to.front, std::move(reply));
   }
+  Clear();
+}
+
+void Forwarder::RefuseUnsent(const Error& error, EngineOutput& output) {
+  for (const auto& [id, open] : open_) {
+    HF_CHECK(!open.sent, "the outcome of a request that was sent is unknown");
+    output.replies.emplace_back(open.to.front, Reply{open.to.tag, error, 0});
+  }
+  Clear();
+}
+
+void Forwarder::Clear() {
   open_.clear();
   by_request_.clear();
   frame_.Clear();

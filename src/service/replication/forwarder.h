@@ -22,9 +22,11 @@
 
 namespace holdfast::engine {
 
-// Fails if a peer that supports `peer_level` is too old for this program, or for the request.
-// `peer` is the subject of a sentence, such as "region eu". A peer would close the link at a
-// request that it cannot decode, and so fail the others on it.
+// Fails if a peer that supports `peer_level` is too old for this program. `peer` is the subject of
+// a sentence, such as "region eu".
+Status CheckPeerRelease(std::string_view peer, std::uint32_t peer_level);
+// Also fails if the peer cannot decode the request. It would close the link, and so fail the other
+// requests on it.
 Status CheckPeerLevel(std::string_view peer, std::uint32_t peer_level, const Request& request);
 
 // Returns the report that travels with a quota renewal, or null for any other request.
@@ -49,6 +51,8 @@ class Forwarder {
   // The link is gone: answers everything that was sent or not. If the leader is known to have
   // stepped down, `stepped_down_epoch` is its epoch, and the requests that asked for that succeed.
   void OnBroken(EngineOutput& output, std::optional<std::uint64_t> stepped_down_epoch = {});
+  // Answers all requests with the error. None of them may have been sent.
+  void RefuseUnsent(const Error& error, EngineOutput& output);
 
   std::size_t open() const { return open_.size(); }
 
@@ -60,6 +64,7 @@ class Forwarder {
     bool sent = false;
   };
   void Abandon(std::uint64_t id);
+  void Clear();
 
   std::map<std::uint64_t, Open> open_;
   std::map<std::pair<FrontId, std::uint64_t>, std::uint64_t> by_request_;

@@ -69,11 +69,18 @@ class BackupSchedule {
     }
   }
 
-  // Gives a backup a second name, which the rotation does not delete.
-  void Keep(const StoredBackup& backup) const {
-    std::error_code ignored;
-    std::filesystem::create_hard_link(folder_.PathOf(backup), folder_.PathOf(backup) + ".kept",
-                                      ignored);
+  // Gives a backup a second name, which the rotation does not delete. Some network volumes have no
+  // hard links.
+  Status Keep(const StoredBackup& backup) const {
+    const std::string path = folder_.PathOf(backup);
+    std::error_code error;
+    std::filesystem::create_hard_link(path, path + ".kept", error);
+    if (error && error != std::errc::file_exists) {
+      std::filesystem::copy_file(path, path + ".kept", error);
+    }
+    return error && error != std::errc::file_exists
+               ? UnavailableError("cannot keep " + path + ": " + error.message())
+               : Status();
   }
 
   Status TakeNextStep(const std::stop_token& stop) {
@@ -90,12 +97,13 @@ class BackupSchedule {
                    newest.Age(WallNow()) >= config_.backup_interval)) {
       // A server that has lost its data starts empty, and must not displace the last good backup.
       if (is_new_log && !backups.empty()) {
-        Keep(newest);
+        (void)Keep(newest);  // A new backup is worth more than keeping this one.
       }
       const StoredBackup backup{newest.number + 1, WallNow()};
       HF_RETURN_IF_ERROR(Take(backup, stop));
       if (precedes_rise) {
-        Keep(backup);  // It is the last one that the previous release can restore.
+        // It is the last one that the previous release can restore.
+        HF_RETURN_IF_ERROR(Keep(backup));
         upgrade_.has_failed = false;
         upgrade_.state = engine::UpgradeBackup::kTaken;
       }

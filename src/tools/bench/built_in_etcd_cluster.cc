@@ -184,7 +184,10 @@ Status BuiltInEtcdCluster::StartAll() {
     for (int machine = 0; machine < kSize; ++machine) {
       HF_RETURN_IF_ERROR(StartSupervisor(machine));
     }
-    return options().tenants.empty() ? Status() : AwaitHealthy();
+    HF_RETURN_IF_ERROR(Found());
+    return options().tenants.empty()
+               ? WaitUntil([this] { return IsComplete(); }, "the cluster did not become complete")
+               : Status();
   };
   Status status = start();
   for (int member = 0; member < kSize; ++member) {
@@ -212,16 +215,10 @@ Status BuiltInEtcdCluster::StartSupervisor(int machine) {
   }
   // Its children die with it. In an orderly stop, etcd's leader may wait seconds for a successor.
   start.stop_signal = SIGKILL;
-  // The cluster is founded only when all supervisors run.
-  if (machine < kSize - 1 || !options().tenants.empty()) {
-    const std::string address = machines_[Index(machine)].Address(cluster::Port::kSupervisor);
-    start.ready = [address, channel = MakeChannel(address, 0, EtcdClientFiles())] {
-      return WaitConnected(*channel, address, LoadClock::now() + Millis(200)).ok();
-    };
-  } else {
-    start.ready = [this] { return IsComplete(); };
-    start.start_timeout = kFoundingTimeout;
-  }
+  const std::string address = machines_[Index(machine)].Address(cluster::Port::kSupervisor);
+  start.ready = [address, channel = MakeChannel(address, 0, EtcdClientFiles())] {
+    return WaitConnected(*channel, address, LoadClock::now() + Millis(200)).ok();
+  };
   Result<LocalServer> started = LocalServer::Start(std::move(start));
   if (!started.ok()) {
     return started.error();
@@ -253,6 +250,15 @@ Status BuiltInEtcdCluster::RestartMachine(int machine) {
   HF_RETURN_IF_ERROR(AwaitHealthy());
   etcd_pids_[Index(machine)] = FindEtcd(machine);
   return {};
+}
+
+Status BuiltInEtcdCluster::Found() const {
+  LocalServer::Options found;
+  found.name = "cluster found";
+  found.log_file = directory() + "/found.log";
+  found.command = {options().holdfast, "cluster", "found", "--profile", AdminFile("")};
+  found.start_timeout = kFoundingTimeout;
+  return RunToEnd(std::move(found));
 }
 
 Status BuiltInEtcdCluster::AwaitHealthy() const {

@@ -44,6 +44,7 @@ class BuiltInEtcdCluster final : public ClusterServers {
   Status WriteFolders() const;
   Status AddTenants() const;
   Status StartSupervisor(int machine);
+  Status Found() const;
   // Returns whether all members vote, all nodes respond, and both have a leader.
   bool IsComplete() const;
   // Returns the absolute path of a file in the machine's folder.

@@ -97,7 +97,7 @@ class Orders(Case):
         file = self.path
         mirror = self.service("follow", "--data-dir", file("mirror"), "--tls-cert", file("server.pem"), "--tls-key",
                               file("server.key"), "--tls-client-ca", file("ca.pem"))
-        home = self.service("serve", "--data-dir", file("home"), "--look-every", "50ms", "--events",
+        home = self.service("serve", "--data-dir", file("home"), "--poll-interval", "50ms", "--events",
                             f"https://127.0.0.1:{mirror.port}/v1/events", "--events-ca", file("ca.pem"),
                             "--events-cert", file("client.pem"), "--events-key", file("client.key"))
 

@@ -102,13 +102,20 @@ void CentralPools::StartLedgers(Timestamp now, WallTime wall) {
 }
 
 // A converted table has the state time of the rise. State time stands still while the service is
-// down, so the estimate is late by any downtime since then. It is absent if no pool had usage in a
-// previous window of its own.
+// down, so that estimate is late by any downtime since then. A pool in its first window has no such
+// table, but keys with another first day can have a period. Their accounts have no `changed_at`.
+// Both estimates err towards marking a period that was not billed.
 void CentralPools::EstimatePeriodsSince(Timestamp now, WallTime wall) {
   for (const auto& [name, pool] : pools_) {
-    if (pool->ledger != nullptr && !pool->ledger->closed.empty() &&
-        pool->ledger->closed.front().is_converted) {
-      const PeriodLedger::ClosedTable& table = pool->ledger->closed.front();
+    const PeriodLedger* ledger = pool->ledger.get();
+    if (ledger != nullptr && ledger->closed.empty()) {
+      for (const auto& [key, account] : ledger->accounts) {
+        if (account->changed_at == Timestamp{} && account->closed.size() == 1) {
+          periods_since_ = std::max(periods_since_, account->closed.front().span.end);
+        }
+      }
+    } else if (ledger != nullptr && ledger->closed.front().is_converted) {
+      const PeriodLedger::ClosedTable& table = ledger->closed.front();
       periods_since_ =
           std::max({periods_since_, table.span.end, SecondOf(wall - (now - table.closed_at))});
     }

@@ -309,6 +309,20 @@ TEST_F(PeriodsUpgradeTest, NodesAgreeOnTheMarkAlthoughOneHasRestartedAtLevelSeve
   EXPECT_EQ(Usage().maybe_billed, 1U);
 }
 
+TEST_F(PeriodsUpgradeTest, TheMarkOfAPlanInAYoungPoolSurvivesARestartAtLevelSeven) {
+  SetMonthlyPool();
+  Plan(LimitOf(1000, 15));
+  Take(10);
+  SetDate(2, 20);
+  Take(1);
+  Apply(SetFeatureLevel{kPeriodsLevel});
+  machine_ = Copy();
+  Apply(machine_->PlanRise(kFeatureLevelMax));
+  SetDate(3, 20);
+  EXPECT_EQ(Usage().closed.size(), 2U);
+  EXPECT_EQ(Usage().maybe_billed, 1U);
+}
+
 TEST_F(PeriodsTest, ALogThatHasAlwaysHadPeriodsMarksNone) {
   SetMonthlyPool();
   Take(10);

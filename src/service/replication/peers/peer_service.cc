@@ -156,13 +156,12 @@ class ForwardCall : public engine::Front {
   }
 
   void Take(engine::Forwarded&& forwarded) {
-    std::erase_if(forwarded.proposals, [&](const engine::Proposal& proposal) {
-      const Status known = engine::CheckPeerLevel(peer_name_, peer_level_, proposal.request);
-      if (!known.ok()) {
-        forwarded.refused.push_back({proposal.tag, known.error(), 0});
+    if (const Status supported = engine::CheckPeerRelease(peer_name_, peer_level_);
+        !supported.ok()) {
+      for (const engine::Proposal& proposal : std::exchange(forwarded.proposals, {})) {
+        forwarded.refused.push_back({proposal.tag, supported.error(), 0});
       }
-      return !known.ok();
-    });
+    }
     if (!forwarded.refused.empty()) {
       OnReplies(std::move(forwarded.refused));
     }

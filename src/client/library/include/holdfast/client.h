@@ -184,8 +184,8 @@ class HOLDFAST_API Client {
   // Ends the block after a restore early, and returns what was left of it. Without a namespace it
   // ends all blocks. NOT_FOUND if no block is left at all.
   Result<Block> LiftBlock(const std::optional<std::string>& name_space, const std::string& reason);
-  // Returns the feature level of the service, which rises by itself. `accepted` says whether it has
-  // reached `level`. A level that the service does not know is kUnsupported.
+  // Returns the feature level of the service, which rises by itself. It waits until that has
+  // reached `level`, and is kUnavailable after the timeout. An unknown level is kUnsupported.
   Result<FeatureLevelResult> SetFeatureLevel(std::uint32_t level);
   // Passes a backup file to `write` in order, without verifying it. If the download breaks off,
   // another file begins at offset 0. It needs an administrator of all namespaces.
