@@ -63,6 +63,7 @@ TEST(Member, AFrozenLeaderIsDeposedAndSaysSoWhenItWakes) {
   StartAll(cluster, 3);
   cluster.RunFor(Millis(100));  // The first batch of a new log takes no client's command.
   const int frozen = cluster.Leader();
+  cluster.CutOff(frozen, Seconds(1));
   ASSERT_TRUE(cluster.Propose(1, AcquireOf("a", "r1")));
   cluster.Pause(frozen, Seconds(20));
   EXPECT_LT(GapAfter(cluster, frozen), Millis(1500));

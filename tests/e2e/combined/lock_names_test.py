@@ -217,7 +217,7 @@ class Durability(Case):
         self.assertEqual(target.json("describe", name, *words)["holder"]["fencing_token"], grant["fencing_token"])
 
     def test_long_names_survive_a_restart_and_a_restore(self):
-        self.serve(*ageing.SHORT_LOG)
+        self.serve(*ageing.SETTINGS)
         grants = {name: self.service.json("acquire", name, "--ttl", "10m") for name in (CYRILLIC, "Orders")}
         self.service.restart()  # This replays the log.
         self.assert_holder(self.service, CYRILLIC, grants[CYRILLIC])

@@ -136,7 +136,7 @@ class Identities(Case, agents.TestCase):
 class Restore(Case):
     def test_long_and_endless_locks_block_grants_and_tokens_keep_rising(self):
         self.resp, http = address(), address()
-        url, old = f"redis://{self.resp}", self.server("--resp", self.resp, *ageing.SHORT_LOG)
+        url, old = f"redis://{self.resp}", self.server("--resp", self.resp, *ageing.SETTINGS)
         self.connect().pipeline(f"SET import v NX PX {3 * DAY}", "DEL import")
         old.json("namespace", "create", "redis-1", "--redis-endless-locks", "true")
         self.connect().pipeline("SELECT 1", "SETNX endless v")

@@ -222,7 +222,7 @@ class OneServer(Case):
         self.assertEqual((answer.code, answer.out, json.loads(answer.err)["limit"]), (75, "", "runs_per_tenant=1"))
 
     def test_a_restore_keeps_the_records_of_its_backup_and_loses_the_later_ones(self):
-        old = self.server(*ageing.SHORT_LOG)
+        old = self.server(*ageing.SETTINGS)
         self.assert_runs(old, *MONTHLY)
         self.assert_runs(old)
         facts = ageing.age(old)

@@ -27,7 +27,6 @@ from lib.resp import Resp
 Json = dict[str, Any]
 # A service that is to be aged needs a short log.
 SETTINGS = ("--set", "snapshot_bytes=1MiB", "--set", "segment_bytes=64KiB")
-SHORT_LOG = SETTINGS
 NAMESPACE = "aged"
 AGED_TOKEN = "the-token-of-the-aged-identity"
 DAY = "86400s"

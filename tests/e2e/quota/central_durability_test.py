@@ -202,7 +202,7 @@ class OneThousandAMonth(CentralCase):
 
 class Restore(CentralCase):
     def test_spending_since_the_backup_is_forgotten_and_takes_are_not_blocked(self) -> None:
-        self.start_server(*ageing.SHORT_LOG)
+        self.start_server(*ageing.SETTINGS)
         self.create_monthly_pools(self.http)
         for pool in monthly_pools():
             self.assert_admitted(take(self.http, pool, 400), 600)
