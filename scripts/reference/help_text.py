@@ -13,6 +13,8 @@ BLOCK = re.compile(r"^(?P<heading>\S.*):\n(?P<rows>(?:  .*\n)+)|^(?P<note>\S.*)$
 ROW = re.compile(r"^  (\S+(?: \S+)*)((?:  .*)?(?:\n   .*)*)", re.M)
 OPTION = re.compile(r"(?P<names>\S+)(?: (?!REQUIRED)(?P<value>[^ (.]\S*))?(?P<repeats> \.\.\.)?"
                     r"(?P<required> REQUIRED)?(?: \(Env:(?P<variable>\w+)\))?")
+# An option or a setting with this description is accepted only for existing scripts, and is not documented.
+RETIRED = "Has no effect"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -66,7 +68,7 @@ def parse(name: str, text: str) -> Command:
             command.exit_codes = {int(code): meaning for code, meaning in
                                   (f"{left} {right}".strip().split(" ", 1) for left, right in rows)}
         elif block["heading"] == "Positionals" or rows[0][0].startswith("-"):
-            command.options += [parse_option(left, right) for left, right in rows]
+            command.options += [parse_option(left, right) for left, right in rows if right != RETIRED]
         elif usage.endswith("SUBCOMMAND") and all(" " not in left for left, _ in rows):
             command.chapters[block["heading"]] = [f"{name} {left}" for left, _ in rows]
         else:

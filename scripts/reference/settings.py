@@ -77,7 +77,7 @@ def server_settings(programs: Programs) -> list[Setting]:
         for setting, other in zip(settings, printed_settings(programs, switch, *CERTIFICATE), strict=True):
             if (setting.default, other.default) == ("`false`", "`true`"):
                 setting.flag = switch
-    return settings
+    return [setting for setting in settings if not setting.help.startswith(help_text.RETIRED)]
 
 
 def allowed_order_values(programs: Programs, key: str, file: pathlib.Path) -> str:

@@ -289,7 +289,7 @@ Verb& Verb::Flag(const char* names, bool& out, const char* help) {
 }
 
 Verb& Verb::RetiredFlag(const char* name) {
-  last_ = app_->add_flag(name)->group("");
+  last_ = app_->add_flag(name)->description("Has no effect");
   return *this;
 }
 

@@ -84,7 +84,7 @@ class Verb {
   Verb& Numbers(const char* names, std::vector<std::uint64_t>& out, const char* help);
   Verb& Decimal(const char* names, std::optional<double>& out, const char* help);
   Verb& Flag(const char* names, bool& out, const char* help);
-  // Accepts a flag that a released manual shows, but that has no effect any more. Help omits it.
+  // Accepts a flag that a released manual shows, but that has no effect any more.
   Verb& RetiredFlag(const char* name);
   // Tells "no" from nothing: "--shadow,!--no-shadow" takes both.
   Verb& Flag(const char* names, std::optional<bool>& out, const char* help);

@@ -185,13 +185,13 @@ Status CheckNode(const Config& config) {
 constexpr const char* kBackupDirVariable = "HOLDFAST_BACKUP_DIR";
 constexpr const char* kDefaultsVariable = "HOLDFAST_DEFAULTS";
 
-// `cluster init` and the chart of release 0.4.0 wrote two settings into machines' files that have
-// no effect any more. Refusing them would stop those nodes at their upgrade.
+// `cluster init` of release 0.4.0 wrote initial_feature_level into every machine's file, and the
+// chart set it. It has no effect, but refusing it would stop those nodes at their upgrade.
 Status SetValue(const settings::SettingsTable& table, const std::string& key,
                 const std::string& text) {
   std::string ignored;
   settings::SettingsTable retired;
-  retired.Text("initial_feature_level", ignored, "").Text("cluster.permit_file", ignored, "");
+  retired.Text("initial_feature_level", ignored, "");
   return retired.Find(key) != nullptr ? Status() : table.Set(key, text);
 }
 

@@ -77,6 +77,7 @@ struct Config {
   std::string cluster_nodes;  // If it is set, the machine runs its own etcd member.
   bool cluster_follow_nodes = false;
   Duration cluster_stop_delay{};
+  std::string cluster_permit_file;  // It has no effect, but 0.4.0 wrote it into machines' files.
   std::string cluster_etcd_program;
   std::string cluster_etcd_metrics_listen;
   Duration cluster_election_timeout = Millis(500);

@@ -191,6 +191,7 @@ void AddMemberSettings(SettingsTable& table, Config& config) {
              "set, the server supervises an etcd member and a node, and relative paths in the "
              "configuration file count from its folder. Once the cluster exists, it keeps its own "
              "list.");
+  table.Text("cluster.permit_file", config.cluster_permit_file, "Has no effect.");
   table.Boolean("cluster.follow_nodes", config.cluster_follow_nodes,
                 "Reloads cluster.nodes, and resizes the cluster when the files of all running "
                 "machines agree on a new list. It is meant for Kubernetes.");

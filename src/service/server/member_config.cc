@@ -32,8 +32,8 @@ void ResolveMemberPaths(const std::string& config_path, Config& config) {
   for (std::string* path :
        {&config.data_dir, &config.audit_log, &config.backup_dir, &config.tls_cert, &config.tls_key,
         &config.tls_client_ca, &config.node_ca, &config.node_cert, &config.node_key,
-        &config.cluster_etcd_program, &config.global_password_file, &config.global_ca,
-        &config.global_cert, &config.global_key, &config.gossip_key_file}) {
+        &config.cluster_permit_file, &config.cluster_etcd_program, &config.global_password_file,
+        &config.global_ca, &config.global_cert, &config.global_key, &config.gossip_key_file}) {
     resolve(*path);
   }
   for (api::Identity& identity : config.identities) {
@@ -86,7 +86,8 @@ void ClearDerivedEtcdSettings(Config& config) {
 
 Status CheckMemberSettings(const Config& config) {
   if (config.cluster_nodes.empty()) {
-    return config.cluster_etcd_program.empty() && !config.cluster_follow_nodes
+    return config.cluster_permit_file.empty() && config.cluster_etcd_program.empty() &&
+                   !config.cluster_follow_nodes
                ? Status()
                : InvalidArgument("cluster.nodes", "[NAME=]HOST[:PORT],...",
                                  "the settings in the table cluster require cluster.nodes");
