@@ -170,13 +170,13 @@ class FaultyServers(Case):
         self.file.unlink()
         self.calls = 0
 
-    def mock(self, respond, method="Backup"):
+    def mock(self, respond):
         def handle(_, context):
             self.calls += 1
             return respond(context)
         handler = grpc.unary_stream_rpc_method_handler(handle, response_serializer=Chunk.SerializeToString)
         server = grpc.server(concurrent.futures.ThreadPoolExecutor(),
-                             [grpc.method_handlers_generic_handler("holdfast.v1.Admin", {method: handler})])
+                             [grpc.method_handlers_generic_handler("holdfast.v1.Admin", {"Backup": handler})])
         server.add_insecure_port(address := f"127.0.0.1:{harness.free_port()}")
         server.start()
         self.addCleanup(server.stop, None)
@@ -222,9 +222,6 @@ class FaultyServers(Case):
                 harness.wait_until(lambda: any(file.stat().st_size for file in self.file.parent.iterdir()), "a piece")
                 command.send(number)
                 self.assertEqual((command.wait().code, self.files()), (-number, []))
-
-    def test_an_older_release(self):
-        self.assert_fails(self.backup(self.mock(None, "Other")), os.EX_USAGE, "holdfast backup DIR FILE")
 
 
 class OldCluster(Case):

@@ -60,7 +60,7 @@ class Init(machines.TestCase):
                 self.assertIn("holdfast cluster found --profile", self.init(*words).json["next"])
                 self.assertEqual([name for name in self.files() if "permit" in name], [])
                 shutil.rmtree(self.path("out"))
-        self.assertNotIn("--no-permit", harness.run("cluster", "init", "--help").out)
+        self.assertRegex(harness.run("cluster", "init", "--help").out, "--no-permit +Has no effect")
 
 
 class Mistakes(machines.TestCase):
