@@ -68,13 +68,6 @@ Route Member::RouteOf() const {
   return Route::kNowhere;
 }
 
-std::uint32_t Member::LeaderLevel() const {
-  const auto leader = peers_.find(known_.epoch.node);
-  return leader == peers_.end() ? core::kFeatureLevelMax
-                                : std::max({leader->second.record.feature_level_max,
-                                            machine().feature_level(), core::kFeatureLevelMin});
-}
-
 // Such a leader would not renew in the global tier, so the region would lose its domains.
 bool Member::LacksRegionSettings() const {
   return !options_.engine.regional && machine().domains().IsRegion();
@@ -85,28 +78,6 @@ std::string Member::ExplainRegionSettings() const {
       "this node cannot become leader because its log belongs to region {} and it has no [global] "
       "settings: restart it with global.region and global.etcd",
       machine().domains().region());
-}
-
-// Once the log has risen, such a node can neither follow nor write it. It may still register at
-// each of its restarts, and must not stop the others then.
-const PeerState* Member::FindTooOldNode() const {
-  if (machine().feature_level() >= core::kFeatureLevelMin) {
-    return nullptr;
-  }
-  for (const auto& [name, peer] : peers_) {
-    if (peer.alive && name != options_.name &&
-        peer.record.feature_level_max < core::kFeatureLevelMin) {
-      return &peer;
-    }
-  }
-  return nullptr;
-}
-
-std::string Member::ExplainTooOldNode() const {
-  return fmt::format(
-      "this node does not serve, because node {0} runs a release older than {1}: upgrade all nodes "
-      "to {1} first, or stop them all and upgrade them together",
-      FindTooOldNode()->name, core::kOldestPeerRelease);
 }
 
 void Member::Accept(EngineInput&& input) {

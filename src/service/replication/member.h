@@ -217,7 +217,6 @@ class Member {
   bool CheckLast(const std::vector<etcd::KeyValue>& found);
   bool TakeSlots(const std::vector<etcd::KeyValue>& slots);
   bool Apply(const journal::Entry& entry);
-  bool CheckFeatureLevel();
   void OnChanges(const etcd::WatchChanges& changes);
   void ListAgain();
   // These ignore a record that is older than the known one.
@@ -238,17 +237,20 @@ class Member {
   // Whether the log is that of a region, and this node was started without a global tier.
   bool LacksRegionSettings() const;
   std::string ExplainRegionSettings() const;
-  // Returns a running node that the first batch of this one would shut out, or null. This node then
-  // only follows the log, so that an upgrade stops while the other nodes still serve.
-  const PeerState* FindTooOldNode() const;
-  std::string ExplainTooOldNode() const;
   // Whether there is no leader, and only an operator can say that etcd was not restored.
   bool NeedsConfirmation() const;
   std::string ExplainConfirmation() const;
 
+  // Feature levels (member_level.cc).
+  bool CheckFeatureLevel();
+  // Returns a running node that the first batch of this one would shut out, or null. This node then
+  // only follows the log, so that an upgrade stops while the other nodes still serve.
+  const PeerState* FindTooOldNode() const;
+  std::string ExplainTooOldNode() const;
+  void ConsiderRise(std::span<const PeerState> nodes);
+
   // Leading (member_lead.cc). Lead gives the state to an engine, and Resign takes it back.
   void Lead();
-  void ConsiderRise(std::span<const PeerState> nodes);
   void DriveLeader();
   bool ShouldSeal();
   std::pair<std::size_t, Duration> WorthWaitingFor() const;

@@ -8,7 +8,6 @@
 #include "common/base/check.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
-#include "service/core/limits.h"
 #include "service/replication/member.h"
 
 namespace holdfast::engine {
@@ -314,20 +313,6 @@ bool Member::Apply(const journal::Entry& entry) {
     return CheckFeatureLevel();
   }
   return true;
-}
-
-bool Member::CheckFeatureLevel() {
-  if (machine_->feature_level() <= options_.feature_level_max) {
-    return true;
-  }
-  Fail(Error{
-      ErrorCode::kUnsupported,
-      fmt::format(
-          "the log has feature level {}, but this node supports only up to {}: upgrade this node",
-          machine_->feature_level(), options_.feature_level_max),
-      {},
-      {}});
-  return false;
 }
 
 // Somebody may have stopped it, or begun another one: then the records are read again.

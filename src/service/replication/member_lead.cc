@@ -54,14 +54,6 @@ void Member::Lead() {
   DriveLeader();
 }
 
-// `nodes` are all that have registered. An empty log needs no backup.
-void Member::ConsiderRise(std::span<const PeerState> nodes) {
-  if (AllSupport(nodes, options_.feature_level_max) &&
-      (machine().index() == 0 || HasUpgradeBackup(nodes))) {
-    leading_->engine.RaiseLevel(options_.feature_level_max);
-  }
-}
-
 bool Member::HasOutdatedIdentities(const Proposal& proposal) {
   IdentityGate& gate = leading_->identity_gate;
   return proposal.identities_revision < gate.newest() && !Planted(Bug::kLeaderTrustsStandby) &&

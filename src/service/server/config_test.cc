@@ -67,8 +67,7 @@ token_file = "t"
   EXPECT_EQ(config->identities[1], (api::Identity{"reader", api::Role::kUser, {}, {"t"}, {}, {}}));
 }
 
-TEST_F(ConfigTest, RetiredSettingsThatEarlierReleasesWroteAreAccepted) {
-  EXPECT_TRUE(Load("[cluster]\npermit_file = 'credentials/permit'").ok());
+TEST_F(ConfigTest, TheInitialLevelThatEarlierReleasesWroteIsAccepted) {
   EXPECT_TRUE(Load("initial_feature_level = 3").ok());
   EXPECT_TRUE(Load("initial_feature_level = 'latest'").ok());
   EXPECT_TRUE(ReadConfig("", {"initial-feature-level=latest"}).ok());

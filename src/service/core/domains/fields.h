@@ -166,7 +166,7 @@ template <typename A>
 void Archive(A& a, RegionsDetails& v) {
   a(v.alarms, v.moves, v.voters);
 }
-// Older releases refuse trailing bytes, so a view without details must end before that field.
+// Only a view that has details has that field.
 template <typename A>
 void Archive(A& a, RegionsView& v) {
   a(v.region, v.topology, v.active_domains, v.aliases, v.controller);

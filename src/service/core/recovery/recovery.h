@@ -2,7 +2,7 @@
 // namespace, and which sessions and quota agents are from the recovered state. The parts consult
 // it.
 //
-// It is not a Part, because it exists at every feature level and release 0.1.0 does not know it.
+// It is not a Part, because a snapshot has its section only while a recovery is in progress.
 // A snapshot contains it only while it matters (docs/internals/formats/state.md).
 #pragma once
 
