@@ -197,7 +197,7 @@ class FullDisk(harness.TestCase):
         disk = pathlib.Path(shortages.small_disk(self, "64m"))
         audit, backups = disk / "audit.jsonl", disk / "backups"
         server = self.server(*ageing.SETTINGS, *settings(audit_log=audit, disk_reserve_bytes="16MiB",
-                                                          backup_dir=backups, backup_interval="1s", backup_keep=1),
+                                                         backup_dir=backups, backup_interval="1s", backup_keep=1),
                              name="disk/data")
         harness.wait_until(lambda: list(backups.glob("*.hfb")), server.logged)
         self.assertEqual(alarms(server), {})
