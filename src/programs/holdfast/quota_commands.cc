@@ -158,8 +158,10 @@ int DeletePool(const Invocation& invocation, const std::string& name) {
       return Fail(invocation, existed.error(),
                   {.request_id = {}, .look_first = "quota get " + name, .instead = {}});
     }
-    return *existed ? PrintOk(invocation, {{"pool", name}})
-                    : RefusePool(invocation, "POOL_NOT_FOUND", name);
+    if (!*existed) {
+      return RefusePool(invocation, "POOL_NOT_FOUND", name);
+    }
+    return PrintOk(invocation, {{"pool", name}});
   });
 }
 
