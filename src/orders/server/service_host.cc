@@ -115,7 +115,9 @@ Status ServiceHost::OpenTables(Config& config, Purpose purpose) {
 
 Status ServiceHost::CreateListTables() {
   if (!found_.has_lists) {
-    HF_RETURN_IF_ERROR(loop_.Run(tables_->Create()));
+    if (const auto created = loop_.Run(tables_->Create()); !created.ok()) {
+      return created.error();
+    }
     found_.has_lists = true;
   }
   return {};
