@@ -43,7 +43,9 @@ class FrontThreads(harness.TestCase):
 
     def test_each_thread_gets_as_many_connections(self):
         self.start()
-        self.begin("/healthz").getresponse()
+        # A thread that has responded has registered its own descriptors, which must not count as connections.
+        for _ in range(THREADS):
+            self.begin("/healthz").getresponse()
         before = self.count_watched()
         for _ in range(4 * THREADS):
             self.assertEqual(self.begin("/healthz").getresponse().status, 200)
