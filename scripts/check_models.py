@@ -109,8 +109,7 @@ class Run:
         generated = self.call(folder, "spin", *defines, "-o3", "-a", self.model.name)
         if "rror:" in generated:
             raise Broken(f"spin does not take it: {generated.strip()[:2000]}")
-        # To optimise takes longer than it saves, unless the search takes minutes.
-        self.compile(folder, *(["-O2", "-DCOLLAPSE"] if self.deep > 1 else ["-O0"]))
+        self.compile(folder, *self.optimization())
         for depth in (SHORT if self.planted else []) + [DEPTH * self.deep]:
             self.output = self.call(folder, "./pan", f"-m{depth}",
                                     "-w25" if self.deep > 1 else "-w21", check=False)
@@ -125,6 +124,14 @@ class Run:
             raise Broken("the planted error is not found")
         elif "Search not completed" in self.output or "max search depth too small" in self.output:
             raise Broken(f"the search is not complete: {self.output.strip()[:300]}")
+
+    def optimization(self):
+        """Returns the compiler options for this run. Optimizing pays only if the search is long."""
+        if self.deep > 1:
+            return ["-O2", "-DCOLLAPSE"]
+        # Most planted errors are found at once. Each step of a search goes through a switch with
+        # thousands of cases, for which GCC 16 builds no jump table at -O0 unless it is asked to.
+        return ["-O0", "-fjump-tables"] if self.planted else ["-Og"]
 
     def compile(self, folder, *how):
         self.call(folder, "gcc", "-w", "-DSAFETY", f"-DMEMLIM={self.limits.megabytes * self.deep}",
@@ -196,7 +203,8 @@ def parse_arguments():
     parser.add_argument("--planted", metavar="NAME", help="only this planted error")
     parser.add_argument("--trail", action="store_true", help="a short way to each error")
     parser.add_argument("--jobs", type=int, default=min(os.cpu_count() or 1, 4))
-    parser.add_argument("--seconds", type=int, default=120,
+    # This only ends a search that has run away, so it is about five times what the longest one needs.
+    parser.add_argument("--seconds", type=int, default=300,
                         help="limit of each step of a run; eight times that of a deep one")
     parser.add_argument("--megabytes", type=int, default=1500,
                         help="limit of each search; eight times that of a deep one")
