@@ -35,6 +35,7 @@ DEPTH = 4_000_000
 DEEPER = 8  # times as much of everything for a run that is `deep`
 SHORT = [300, 600, 1_200]  # a search that goes no deeper finds most planted errors at once
 TRAIL = 100  # events of a way that are printed
+SHORTEN_SECONDS = 120  # No further search for a shorter trail starts after this time.
 HEAD = re.compile(r"^ \*   (plant|also|deep) (\S+(?: \w+=\d+)*)", re.M)
 RULE = re.compile(r"\b(?:Must|Never)\(([^,()]+)")
 
@@ -141,7 +142,7 @@ class Run:
         """A whole search of what is not deep, then of what is a little deeper, and so on for a
         while. If none finds the error, the way that is known stays."""
         self.compile(folder, "-O1", "-DREACH")
-        until = time.monotonic() + self.limits.seconds
+        until = time.monotonic() + SHORTEN_SECONDS
         for depth in range(40, self.depth, 20):
             try:
                 found = "errors: 1" in self.call(folder, "./pan", f"-m{depth}", check=False)
