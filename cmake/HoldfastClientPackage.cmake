@@ -15,7 +15,7 @@ endif()
 # when an installed struct changes its layout, so that older programs keep their own library.
 set_target_properties(
   holdfast_client_library
-  PROPERTIES OUTPUT_NAME holdfast_client EXPORT_NAME client VERSION ${PROJECT_VERSION} SOVERSION 1)
+  PROPERTIES OUTPUT_NAME holdfast_client EXPORT_NAME client VERSION ${PROJECT_VERSION} SOVERSION 2)
 install(TARGETS holdfast_client_library EXPORT holdfast
         LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT client
         INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})

@@ -477,7 +477,8 @@ Result<DetailedStatus> DecodeDetailedStatus(std::string_view body) {
                     .problem = from.problem(),
                     .wall = From(from.wall()),
                     .client_addresses = {},
-                    .etcd_advice = {}};
+                    .etcd_advice = {},
+                    .time_zones_version = from.time_zones_version()};
   for (const v1::PeerStatus& peer : from.node().nodes()) {
     to.client_addresses.push_back(peer.client_address());
   }

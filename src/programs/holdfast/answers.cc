@@ -484,6 +484,7 @@ Object StatusAnswer(const client::DetailedStatus& detailed) {
   const client::ServiceStatus& status = detailed.status;
   Object answer = {{"version", status.version},
                    {"build", detailed.build},
+                   {"time_zones_version", detailed.time_zones_version},
                    {"role", status.role},
                    {"accepting_writes", status.accepting_writes},
                    {"problem", detailed.problem},

@@ -8,6 +8,7 @@
 #include "service/api/alarms.h"
 #include "service/api/fields.h"
 #include "service/engine/runner.h"
+#include "service/engine/time_zones.h"
 #include "service/observe/audit.h"
 #include "service/observe/telemetry.h"
 
@@ -386,6 +387,8 @@ void Complete(const Surroundings& server, const Caller& /*caller*/,
   response.set_problem(stats.accepting_writes ? "" : "the log cannot be written");
   if (server.is_agent) {
     response.set_role("agent");
+  } else {
+    response.set_time_zones_version(engine::ReadTimeZonesVersion());
   }
   response.set_snapshot_index(stats.shadow.snapshot_index);
   if (stats.shadow.snapshot_at != WallTime{}) {

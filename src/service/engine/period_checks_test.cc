@@ -96,6 +96,29 @@ TEST(TimeZones, AnUpdateOfTheDatabaseNeedsNoRestart) {
   EXPECT_EQ(offset(), 4 * 3600);
   setenv("TZDIR", database.c_str(), 1);
 }
+
+TEST(TimeZones, AFormerNameNeedsNoFileOfItsOwn) {
+  namespace fs = std::filesystem;
+  std::string folder = testing::TempDir() + "zonesXXXXXX";
+  ASSERT_NE(mkdtemp(folder.data()), nullptr);
+  const char* setting = std::getenv("TZDIR");
+  const fs::path database = setting != nullptr ? setting : "/usr/share/zoneinfo";
+  setenv("TZDIR", folder.c_str(), 1);
+  EXPECT_EQ(ReadTimeZonesVersion(), "");
+  fs::create_directory(folder + "/Asia");
+  fs::copy_file(database / "Asia/Kolkata", folder + "/Asia/Kolkata");
+  fs::copy_file(database / "tzdata.zi", folder + "/tzdata.zi");
+  const Result<absl::TimeZone> zone = LoadTimeZone("Asia/Calcutta");
+  ASSERT_TRUE(zone.ok()) << zone.error().message;
+  EXPECT_EQ(zone->At(absl::FromUnixSeconds(1 << 30)).offset, 5 * 3600 + 1800);
+  EXPECT_FALSE(LoadTimeZone("Asia/Saigon").ok());  // Its target is missing too.
+  std::ofstream(folder + "/tzdata.zi") << "# version 2031c\nL Asia/Kolkata Asia/Bombay\n";
+  fs::last_write_time(folder + "/tzdata.zi", fs::file_time_type::clock::now() - kPeriodTestHour);
+  EXPECT_EQ(ReadTimeZonesVersion(), "2031c");
+  EXPECT_TRUE(LoadTimeZone("Asia/Bombay").ok());
+  fs::remove_all(folder);
+  setenv("TZDIR", database.c_str(), 1);
+}
 // NOLINTEND(concurrency-mt-unsafe)
 
 }  // namespace

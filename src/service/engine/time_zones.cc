@@ -7,6 +7,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <string_view>
 #include <system_error>
 #include <vector>
 
@@ -15,6 +16,8 @@
 
 namespace holdfast::engine {
 namespace {
+
+constexpr const char* kSourceFile = "/tzdata.zi";
 
 struct ZoneFile {
   std::optional<absl::TimeZone> zone;  // From the last version that could be loaded.
@@ -36,6 +39,42 @@ std::string ZoneFolder() {
   return folder != nullptr && *folder == '/' ? folder : "/usr/share/zoneinfo";
 }
 
+// Debian 13 and later have no files for former names, which Node.js and browsers still report. The
+// database's source, tzdata.zi, lists each of them in a line "L TARGET NAME".
+class ZoneLinks {
+ public:
+  // Returns the zone that `name` is a link to, or else `name`.
+  std::string Resolve(const std::string& folder, const std::string& name) {
+    Refresh(folder + kSourceFile);
+    const auto found = targets_.find(name);
+    return found == targets_.end() ? name : found->second;
+  }
+
+ private:
+  void Refresh(const std::string& path) {
+    std::error_code error;
+    const auto changed_at = std::filesystem::last_write_time(path, error);
+    if (changed_at == changed_at_) {
+      return;
+    }
+    std::ifstream source(path);
+    for (std::string line; std::getline(source, line);) {
+      if (!line.starts_with("L ")) {
+        continue;
+      }
+      if (const std::vector<std::string> words = absl::StrSplit(line, ' '); words.size() == 3) {
+        targets_[words[2]] = words[1];
+      }
+    }
+    if (source.eof()) {
+      changed_at_ = changed_at;
+    }
+  }
+
+  std::map<std::string, std::string> targets_;
+  std::optional<std::filesystem::file_time_type> changed_at_;
+};
+
 }  // namespace
 
 Result<absl::TimeZone> LoadTimeZone(const std::string& name) {
@@ -44,10 +83,13 @@ Result<absl::TimeZone> LoadTimeZone(const std::string& name) {
   }
   static std::mutex mutex;
   static std::map<std::string, ZoneFile> files;
+  static ZoneLinks links;
   const std::lock_guard lock(mutex);
   const std::string folder = ZoneFolder();
-  const std::filesystem::path file = folder + "/" + name;
   std::error_code error;
+  const bool has_file = IsZoneName(name) && std::filesystem::exists(folder + "/" + name, error);
+  const std::string file_name = has_file ? name : links.Resolve(folder, name);
+  const std::filesystem::path file = folder + "/" + file_name;
   // Abseil remembers every name for ever, also one that it could not load. It therefore gets only
   // those of files that can be read now, and another slash for each version of a file.
   if (IsZoneName(name) && std::filesystem::is_regular_file(file, error)) {
@@ -56,7 +98,7 @@ Result<absl::TimeZone> LoadTimeZone(const std::string& name) {
     if (known.changed_at != changed_at && std::ifstream(file).is_open()) {
       known.changed_at = changed_at;
       if (absl::TimeZone zone;
-          absl::LoadTimeZone(folder + std::string(++known.loads, '/') + name, &zone)) {
+          absl::LoadTimeZone(folder + std::string(++known.loads, '/') + file_name, &zone)) {
         known.zone = zone;
       }
     }
@@ -68,6 +110,14 @@ Result<absl::TimeZone> LoadTimeZone(const std::string& name) {
   return InvalidArgument("time_zone", "an IANA name such as Europe/London",
                          has_database ? "the server knows no time zone " + name
                                       : "the server has no time zones: install tzdata there");
+}
+
+std::string ReadTimeZonesVersion() {
+  constexpr std::string_view kPrefix = "# version ";
+  std::ifstream source(ZoneFolder() + kSourceFile);
+  std::string line;
+  std::getline(source, line);
+  return line.starts_with(kPrefix) ? line.substr(kPrefix.size()) : "";
 }
 
 }  // namespace holdfast::engine

@@ -84,6 +84,7 @@ struct DetailedStatus {
   // Of status.node->nodes, one for each: HOST:PORT for clients.
   std::vector<std::string> client_addresses;
   std::vector<std::string> etcd_advice;  // of status.node->etcd, one for each
+  std::string time_zones_version;        // Such as "2026f". It is empty if it is unknown.
 };
 
 // One of the busiest resources; its counts fade (admin.proto says how).
