@@ -8,8 +8,10 @@
 #include <filesystem>
 #include <memory>
 #include <system_error>
+#include <vector>
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
@@ -19,12 +21,14 @@
 #include <rocksdb/table.h>
 #include <rocksdb/version.h>
 #include <rocksdb/write_buffer_manager.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/errors.h"
 #include "common/base/escape.h"
 #include "common/base/file_descriptor.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "common/base/text.h"
 
 namespace holdfast::keyspace {
@@ -176,6 +180,34 @@ bool LogIsDamagedOnlyAtItsEnd(rocksdb::Options options, const std::string& folde
          last_write(rocksdb::WALRecoveryMode::kSkipAnyCorruptedRecords);
 }
 
+// Opening a database replaces some of its files, and its owner could not read those of root.
+Status CheckOwner(const std::string& folder) {
+  if (struct stat file{};
+      geteuid() == 0 && stat((folder + "/CURRENT").c_str(), &file) == 0 && file.st_uid != 0) {
+    return PermissionDeniedError(fmt::format(
+        "{} belongs to another account, which could not use it after root: run this command with "
+        "`sudo -u '#{}'`, or change the owner of the files",
+        folder, file.st_uid));
+  }
+  return {};
+}
+
+// The programs' umask covers new files, but a copied or older database may be readable by all. The
+// folder keeps its mode, because it may be a mount point or have other uses. A file that a
+// compaction has just removed, or that belongs to another account, is skipped.
+void MakeFilesPrivate(rocksdb::DB& database) {
+  namespace fs = std::filesystem;
+  std::vector<std::string> names;
+  std::uint64_t manifest_bytes = 0;
+  if (database.GetLiveFiles(names, &manifest_bytes, /*flush_memtable=*/false).ok()) {
+    for (const std::string& name : names) {
+      std::error_code ignored;
+      fs::permissions(database.GetName() + name, fs::perms::group_all | fs::perms::others_all,
+                      fs::perm_options::remove, ignored);
+    }
+  }
+}
+
 }  // namespace
 
 // RocksDB's message already names the file, if one is involved.
@@ -198,6 +230,7 @@ Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
   if (const Status made = MakeFolder(std::filesystem::absolute(folder, ignored)); !made) {
     return made.error();
   }
+  HF_RETURN_IF_ERROR(CheckOwner(folder));
   rocksdb::Options options = DatabaseOptions(tuning);
   std::unique_ptr<rocksdb::DB> database;
   // This mode accepts a truncated log, but no other damage.
@@ -217,6 +250,7 @@ Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
   if (!status.ok()) {
     return ToStatus(status).error().WithContext(folder);
   }
+  MakeFilesPrivate(*database);
   // The level applies to this thread, which will write. By default RocksDB counts every key
   // comparison, which costs about 5 % of a write.
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);

@@ -16,8 +16,9 @@ class Status;
 
 namespace holdfast::keyspace {
 
-// Creates the folder if necessary. Fails with kBusy if the database is already open, and with
-// kCorrupt if acknowledged writes are missing from its log.
+// Creates the folder if necessary, and makes existing files private. Fails with kBusy if the
+// database is already open, with kCorrupt if acknowledged writes are missing from its log, and with
+// kPermissionDenied if root opens the database of another account.
 Result<std::shared_ptr<rocksdb::DB>> OpenDatabase(const std::string& folder,
                                                   const RocksOptions& tuning);
 

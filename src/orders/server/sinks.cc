@@ -106,7 +106,7 @@ class Webhook final : public Sink {
 };
 
 FileDescriptor OpenFile(const std::string& path, int flags) {
-  return FileDescriptor(open(path.c_str(), flags | O_CLOEXEC, 0640));
+  return FileDescriptor(open(path.c_str(), flags | O_CLOEXEC, 0600));
 }
 
 bool WriteAll(int file, std::string_view bytes) {

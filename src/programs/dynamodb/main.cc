@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include "common/base/escape.h"
 #include "common/cmdline/exit_code.h"
@@ -103,7 +104,7 @@ int Serve(ProgramOptions options) {
     return Fail(store.error());
   }
   dynamodb::Service service(**store, {.ignore_streams = options.ignore_streams});
-  http::HttpServer server;
+  http::HttpServer server({}, {dynamodb_server::Front::kListener});
   if (const Status listening = server.Listen(options.listen); !listening.ok()) {
     return Fail(listening.error());
   }
@@ -121,5 +122,6 @@ int Serve(ProgramOptions options) {
 }  // namespace holdfast::dynamodb_server
 
 int main(int argc, char** argv) {
+  umask(S_IRWXG | S_IRWXO);  // RocksDB has no working option for the modes of its files.
   return holdfast::dynamodb_server::RunWithOptions(argc, argv, holdfast::dynamodb_server::Serve);
 }

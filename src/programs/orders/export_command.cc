@@ -2,6 +2,7 @@
 #include <cstdio>
 
 #include <fmt/core.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/errors.h"
@@ -40,8 +41,18 @@ Result<ExportOptions> GetExportOptions(const ExportFlags& flags) {
                        .byte_order_mark = !flags.no_bom && isatty(STDOUT_FILENO) == 0};
 }
 
+// The export names customers, and a shell usually creates its file for all accounts to read. A
+// file system without modes refuses the change, which is no reason to withhold the export.
+void MakeEmptyOutputFilePrivate() {
+  if (struct stat file{}; fstat(STDOUT_FILENO, &file) == 0 && S_ISREG(file.st_mode) &&
+                          file.st_size == 0 && file.st_uid == geteuid()) {
+    fchmod(STDOUT_FILENO, file.st_mode & S_IRWXU);
+  }
+}
+
 Result<ExportSummary> ExportToStandardOutput(ExportFlags& flags) {
   HF_ASSIGN_OR_RETURN(const ExportOptions options, GetExportOptions(flags));
+  MakeEmptyOutputFilePrivate();
   HF_ASSIGN_OR_RETURN(AdminClient client, flags.admin.MakeClient(ServiceHost::Purpose::kInspect));
   bool began = false;
   // The writer has escaped the text already, and PrintRaw() would escape the line endings too.

@@ -1,6 +1,8 @@
 // The entry point of `holdfast-orders`, which registers the subcommands.
 #include <csignal>
 
+#include <sys/stat.h>
+
 #include "absl/synchronization/mutex.h"
 #include "common/base/environment.h"
 #include "common/base/openssl_lifetime.h"
@@ -12,6 +14,7 @@ int main(int argc, char** argv) {
   holdfast::DisableOpenSslCleanupAtExit();
   holdfast::UseSystemResolver();
   std::signal(SIGPIPE, SIG_IGN);  // libcurl leaves this to multi-threaded programs.
+  umask(S_IRWXG | S_IRWXO);       // RocksDB has no working option for the modes of its files.
   holdfast::cli::CommandLine line(
       "holdfast-orders",
       "holdfast-orders is an exactly-once order service. It updates the order, the stock, the "

@@ -103,6 +103,15 @@ class DynamoDbTest(unittest.TestCase):
         self.assertEqual(code, 0)
         self.assertRegex(err, r'Z PutItem orders p="a" ok 1 \d+\.\d\d ms\n')
 
+    def test_only_the_owner_reads_the_data_and_its_backups(self):
+        self.addCleanup(os.umask, os.umask(0o022))
+        with tempfile.TemporaryDirectory() as folder:
+            server = self.start("--listen", "127.0.0.1:0", "--data-dir", os.path.join(folder, "data"))
+            self.put_and_get(server)
+            self.assertEqual(server.admin("backup", {"folder": os.path.join(folder, "copy")})[0], 200)
+            self.assertEqual(server.end()[0], 0)
+            self.assertEqual(subprocess.check_output(["find", folder, "-perm", "/077"], text=True), "")
+
     def test_items_and_backups_outlive_it(self):
         with tempfile.TemporaryDirectory() as folder:
             data, copy = os.path.join(folder, "data"), os.path.join(folder, "copy")
