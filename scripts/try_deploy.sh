@@ -127,6 +127,9 @@ EOF
   podman build --network host -q -t holdfast-unit "${scratch}"
   podman run -d --name holdfast-unit --systemd=always --privileged --ulimit "nofile=$(ulimit -Hn)" \
     --ulimit nproc=4096 holdfast-unit
+  eventually in_unit systemctl is-active multi-user.target
+  in_unit systemctl show holdfast -p ActiveState | grep inactive
+  in_unit systemctl enable --now holdfast
   eventually in_unit holdfast acquire deployed --ttl 10m
   in_unit systemctl restart holdfast
   eventually is_held in_unit holdfast

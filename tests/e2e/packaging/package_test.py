@@ -182,6 +182,29 @@ class Contents(harness.TestCase):
             output_of("sh", "-n", os.path.join(self.tree, "DEBIAN", name))
             self.assertIn("\nset -e\n", self.control(name))
 
+    def test_an_installation_starts_nothing_and_an_upgrade_only_what_runs(self):
+        """Scripts that print their arguments stand in for systemd's tools, and for those that need root."""
+        tools = ("systemctl", "deb-systemd-helper", "deb-systemd-invoke", "getent", "dpkg-statoverride")
+        for tool in tools:
+            pathlib.Path(self.path(tool)).write_text(f'#!/bin/sh\necho {tool} "$@" >>calls\n')
+            os.chmod(self.path(tool), 0o755)
+
+        def configure(name, previous_version):
+            """Returns what the script prints, and the calls with which it starts or enables a unit."""
+            script = output_of("dpkg-deb", "--info", package_of(name), "postinst")
+            calls = pathlib.Path(self.path("calls"))
+            calls.write_text("")
+            printed = output_of("/bin/sh", "-c", script.replace("/run/systemd/system", "."), "postinst", "configure",
+                                previous_version, cwd=self.folder, env={"PATH": self.folder})
+            return printed, re.findall(r"\S*(?:start|enable) \S+", calls.read_text())
+
+        for name, units in (("holdfast", ["holdfast", "holdfast-agent"]), *((name, [name]) for name in STORES)):
+            with self.subTest(name):
+                printed, calls = configure(name, "")
+                self.assertEqual(calls, [])
+                self.assertIn(f"sudo systemctl enable --now {name}\n", printed)
+                self.assertEqual(configure(name, "0.4.0"), ("", [f"try-restart {unit}.service" for unit in units]))
+
     def test_an_installation_by_cmake_stays_below_its_prefix(self):
         for component in ("server", "proto"):
             output_of("cmake", "--install", os.path.dirname(harness.BINARY), "--prefix", self.path("prefix"),
@@ -377,6 +400,7 @@ class Installation(OnThisMachine):
         dpkg("-i", PACKAGE)
         self.assertEqual(output_of("systemd-analyze", "verify", "--man=no", "/" + UNIT), "")
         self.assertEqual(output_of("dpkg", "--verify", "holdfast"), "")
+        self.assertEqual(glob.glob("/etc/systemd/system/*/holdfast*"), [])
         self.assertEqual(pwd.getpwnam("holdfast").pw_dir, STATE)
         folder = os.stat(os.path.dirname(CONFIGURATION))
         self.assertEqual((folder.st_mode & 0o777, folder.st_gid), (0o750, pwd.getpwnam("holdfast").pw_gid))
@@ -389,7 +413,9 @@ class Installation(OnThisMachine):
         # What the administrator wrote outlives a new installation, and the data do as well.
         with open(CONFIGURATION, "a", encoding="utf-8") as file:
             file.write('log_level = "warning"\n')
+        output_of("systemctl", "--root=/", "enable", "holdfast")
         dpkg("-i", PACKAGE)
+        self.assertEqual(output_of("systemctl", "--root=/", "is-enabled", "holdfast"), "enabled\n")
         with open(CONFIGURATION, encoding="utf-8") as file:
             self.assertIn('log_level = "warning"', file.read())
         self.start()
