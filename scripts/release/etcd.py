@@ -106,7 +106,7 @@ def read_package(system: System, package: pathlib.Path, scratch: pathlib.Path) -
 
 
 def unpack_program(path: pathlib.Path, program: pathlib.Path) -> None:
-    """Takes only the server from a tarball of etcd's authors, such as etcd-v3.5.35-linux-amd64.tar.gz."""
+    """Takes only the server from a tarball of etcd's authors, such as etcd-v3.5.37-linux-amd64.tar.gz."""
     try:
         # tarfile alone stops before gzip's checksum, and so would not notice a damaged program.
         with tarfile.open(fileobj=io.BytesIO(gzip.decompress(path.read_bytes()))) as archive:

@@ -10,7 +10,7 @@
 namespace holdfast::etcd {
 namespace {
 
-constexpr const char* kUse = "use 3.5.35, 3.6.15, 3.7.2 or later";
+constexpr const char* kUse = "use 3.5.37, 3.6.18, 3.7.5 or later";
 
 // A bug with kNever endangers no lock, so it raises no alarm. `./dev release` lists it.
 enum class When : std::uint8_t { kAlways, kWithAuthentication, kSingleMember, kNever };
@@ -65,6 +65,12 @@ constexpr std::array kFaults = {
     Fault{5, 0, 33, false, When::kWithAuthentication, "a user can watch keys without permission"},
     Fault{6, 0, 14, false, When::kWithAuthentication, "a user can watch keys without permission"},
     Fault{7, 0, 1, false, When::kWithAuthentication, "a user can watch keys without permission"},
+    Fault{5, 0, 37, false, When::kWithAuthentication,
+          "a user who may access one key can access all keys after it"},
+    Fault{6, 0, 18, false, When::kWithAuthentication,
+          "a user who may access one key can access all keys after it"},
+    Fault{7, 0, 5, false, When::kWithAuthentication,
+          "a user who may access one key can access all keys after it"},
     Fault{5, 0, 33, false, When::kNever,
           "TLS handshakes never time out, so whoever reaches etcd's ports can exhaust a member"},
     Fault{5, 0, 35, false, When::kNever,

@@ -25,7 +25,7 @@ TEST(EtcdVersions, OtherFaultsAreNamed) {
   const std::string debian = AdviceOn("3.4.23", kPlain);
   EXPECT_EQ(WhyRefused("3.4.23", kPlain), "");
   EXPECT_NE(debian.find("17780"), std::string::npos) << debian;
-  EXPECT_NE(debian.find("3.5.35"), std::string::npos) << debian;
+  EXPECT_NE(debian.find("3.5.37"), std::string::npos) << debian;
   EXPECT_EQ(debian.find("14370"), std::string::npos) << debian;
   EXPECT_NE(AdviceOn("3.4.19", kAlone).find("14370"), std::string::npos);
   EXPECT_NE(AdviceOn("3.5.30", kWithLogin).find("root role"), std::string::npos);
@@ -33,7 +33,7 @@ TEST(EtcdVersions, OtherFaultsAreNamed) {
     const std::string advice = AdviceOn("3.5." + std::to_string(patch), kPlain);
     EXPECT_EQ(advice.find("19406") != std::string::npos, patch >= 16 && patch <= 18) << advice;
   }
-  for (const char* good : {"3.4.46", "3.5.35", "3.6.15", "3.7.2", "4.0.0", "of my own"}) {
+  for (const char* good : {"3.4.46", "3.5.37", "3.6.18", "3.7.5", "4.0.0", "of my own"}) {
     EXPECT_EQ(WhyRefused(good, kWithLogin), "") << good;
     EXPECT_EQ(AdviceOn(good, kWithLogin), "") << good;
   }
@@ -46,7 +46,15 @@ TEST(EtcdVersions, AWatchThatIgnoresPermissionsMattersOnlyWithAuthentication) {
     EXPECT_EQ(AdviceOn(version, kPlain), "") << version;
   }
   for (const char* version : {"3.5.33", "3.6.14", "3.7.1"}) {
-    EXPECT_EQ(AdviceOn(version, kWithLogin), "") << version;
+    EXPECT_FALSE(AdviceOn(version, kWithLogin).contains("can watch")) << version;
+  }
+}
+
+TEST(EtcdVersions, ARangeThatIgnoresPermissionsMattersOnlyWithAuthentication) {
+  for (const char* version : {"3.5.36", "3.6.17", "3.7.4"}) {
+    EXPECT_TRUE(AdviceOn(version, kWithLogin).contains("all keys after it")) << version;
+    EXPECT_EQ(WhyRefused(version, kWithLogin), "") << version;
+    EXPECT_EQ(AdviceOn(version, kPlain), "") << version;
   }
 }
 
