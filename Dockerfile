@@ -17,6 +17,7 @@ WORKDIR /holdfast
 COPY scripts/environment.sh scripts/install_deps.sh scripts/packages.txt scripts/
 RUN scripts/install_deps.sh --server --stores --release --artifacts lld
 COPY . .
+RUN scripts/install_deps.sh --updates
 ARG HOLDFAST_JOBS
 RUN ./dev build release holdfast holdfast-bench holdfast-dynamodb holdfast-orders holdfast-launcher
 RUN scripts/make_release.py build/release build/image --only rootfs \

@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
 # usage: install_deps.sh [--GROUP | PACKAGE]...
+#        install_deps.sh --updates
 #
 # Installs the named groups and packages of scripts/packages.txt, or all of them, on Debian or Ubuntu, as root
 # or through sudo, and asks nothing. With everything installed it returns at once and changes nothing.
 # An active conda environment of environment.yml replaces the groups that `./dev try` and `./dev test` need.
+#
+# With --updates, it instead upgrades the installed packages from which a release takes files.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 # shellcheck source=scripts/environment.sh
@@ -32,6 +35,12 @@ line_of() {
   done <packages.txt
   return 1
 }
+
+updates=""
+if [[ $* == --updates ]]; then
+  updates=yes
+  set -- --server --stores
+fi
 
 if [[ $# -gt 0 ]] && uses_environment; then
   others=()
@@ -110,6 +119,32 @@ restore_guard() {
   fi
 }
 
+# Prints the libraries of the programs with all that they depend on, and what scripts/release/image.py adds.
+bundled_packages() {
+  local libraries
+  mapfile -t libraries < <(tr -s ' |' '\n' <<<"${wanted}" | grep -e '-dev$')
+  apt-cache depends --recurse --installed --important "${libraries[@]}" | grep -E '^(lib|zlib)' | sort -u
+  printf '%s\n' busybox-static ca-certificates tzdata
+}
+
+install_updates() {
+  local bundled
+  if [[ $(id -u) -ne 0 ]] && command -v sudo >/dev/null; then
+    echo "installing the updates of bundled Debian packages through sudo"
+    exec sudo bash "$(pwd)/$(basename "${BASH_SOURCE[0]}")" --updates
+  elif [[ $(id -u) -ne 0 ]]; then
+    echo "install_deps: installing updates needs root or sudo. The release is refused if it lacks any." >&2
+    return
+  fi
+  apt-get update --error-on=any -o DPkg::Lock::Timeout=600
+  mapfile -t bundled < <(bundled_packages)
+  forbid_service_starts
+  apt-get install --only-upgrade --no-remove "${apt_options[@]}" "${bundled[@]}" |
+    sed '/is already the newest version\|^Skipping /d'
+}
+
+export DEBIAN_FRONTEND=noninteractive
+apt_options=(-y --no-install-recommends -o DPkg::Lock::Timeout=600 -o Dpkg::Use-Pty=0)
 if ! command -v apt-get >/dev/null; then
   if uses_environment; then
     echo "install_deps: this command needs Debian, because environment.yml lacks these packages: ${*:-all groups}" >&2
@@ -117,6 +152,10 @@ if ! command -v apt-get >/dev/null; then
     echo "install_deps: this system has no apt-get. ${environment_advice}" >&2
   fi
   exit 69
+fi
+if [[ -n ${updates} ]]; then
+  install_updates
+  exit
 fi
 mapfile -t missing < <(missing_packages)
 if [[ ${#missing[@]} -eq 0 ]]; then
@@ -132,8 +171,6 @@ if [[ $(id -u) -ne 0 ]]; then
   exec sudo bash "$(pwd)/$(basename "${BASH_SOURCE[0]}")" "$@"
 fi
 
-export DEBIAN_FRONTEND=noninteractive
-apt_options=(-y --no-install-recommends -o DPkg::Lock::Timeout=600 -o Dpkg::Use-Pty=0)
 apt-get update -o DPkg::Lock::Timeout=600
 if ! chosen=$(choose_packages "${missing[@]}"); then
   echo "install_deps: nothing was installed. Use Debian 12 or 13, with its security updates among apt's sources." >&2

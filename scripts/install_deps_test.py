@@ -22,7 +22,8 @@ npm
 """
 # These programs keep the state of the system in files. As on a new system, apt offers nothing before an update.
 PROGRAMS = {
-    "apt-cache": """shift
+    "apt-cache": """[ "$1" = depends ] && exec printf 'libold-dev\\n  Depends: libold1\\nlibold1\\nperl\\n'
+shift
 for name; do
   version="(none)"
   grep -qsxF "$name" lists && version=1.0
@@ -127,6 +128,12 @@ class InstallDeps(unittest.TestCase):
         self.install("npm", offered="npm")
         self.assertEqual(self.calls, ["sudo", "update", "install"])
         self.assertFalse(self.guard.exists())
+
+    def test_updates_cover_what_a_release_bundles_and_start_no_service(self):
+        (self.root / "packages.txt").write_text(PACKAGES + "\n# stores: the third group.\nlibstore-dev\n")
+        self.assertEqual(self.install("--updates", offered="libold1 libold-dev npm perl tzdata"),
+                         ["libold-dev", "libold1", "tzdata"])
+        self.assertEqual(self.calls, ["sudo", "update", "install"])
 
     def test_the_policy_of_the_administrator_is_put_back(self):
         self.guard.write_text("theirs")

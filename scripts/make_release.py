@@ -7,7 +7,7 @@ import shutil
 import sys
 import tempfile
 
-from release import etcd_package, image, tarball, versions
+from release import etcd_package, image, tarball, updates, versions
 from release.build import CHECKOUT, Build, compress, sha256_of
 from release.commands import ReleaseError, run
 from release.etcd import choose as choose_etcd
@@ -48,7 +48,7 @@ def write_clients(build: Build, scratch: pathlib.Path, output: pathlib.Path) -> 
 
 
 def write_programs(build: Build, parts: list[str], etcd_choice: str | None, scratch: pathlib.Path,
-                   output: pathlib.Path) -> list[str]:
+                   output: pathlib.Path, *, allow_outdated: bool) -> list[str]:
     """Writes the files of one architecture, and returns the notices about their etcd."""
     scratch.mkdir()
     needs_etcd = {"tarball", "image", ROOTFS, "etcd"} & set(parts)
@@ -60,6 +60,8 @@ def write_programs(build: Build, parts: list[str], etcd_choice: str | None, scra
             tarball.write(build, etcd, unpacked, packages, output)
         if "image" in parts or ROOTFS in parts:
             packages |= image.assemble(build.system, unpacked, root)
+        if not allow_outdated and not build.system.is_emulated:
+            updates.check_up_to_date(packages)
         if "image" in parts:
             image.write(build, etcd, root, packages, scratch / "layout", output)
         if ROOTFS in parts:
@@ -72,7 +74,7 @@ def write_programs(build: Build, parts: list[str], etcd_choice: str | None, scra
 
 
 def make_release(builds: dict[Build, str | None], parts: list[str], scratch: pathlib.Path,
-                 output: pathlib.Path) -> list[str]:
+                 output: pathlib.Path, *, allow_outdated: bool) -> list[str]:
     """Writes the files into `output`, and returns the notices about their etcd. Each build has its choice of etcd."""
     build = next(iter(builds))
     if problems := versions.find_mismatches(CHECKOUT, build.version):
@@ -80,7 +82,8 @@ def make_release(builds: dict[Build, str | None], parts: list[str], scratch: pat
     if len({one.commit for one in builds}) != 1:
         raise ReleaseError(f"the builds are of different commits: {sorted(one.commit for one in builds)}")
     notices = [notice for one, etcd_choice in builds.items()
-               for notice in write_programs(one, parts, etcd_choice, scratch / one.system.architecture, output)]
+               for notice in write_programs(one, parts, etcd_choice, scratch / one.system.architecture, output,
+                                            allow_outdated=allow_outdated)]
     if "image" in parts and len(builds) > 1:
         layouts = [scratch / one.system.architecture / "layout" for one in builds]
         image.write_combined(build, layouts, scratch / "combined", output)
@@ -103,6 +106,8 @@ def main() -> int:
         "package, tarball or program (default: the recorded one while the suites have it, and then the newest)"))
     parser.add_argument("--arm64", type=pathlib.Path, metavar="BUILD", help="add the files of this cross-build")
     parser.add_argument("--arm64-etcd", metavar="FILE", help="its etcd, if --etcd names a file")
+    parser.add_argument("--allow-outdated", action="store_true",
+                        help="for tests: bundle libraries and time zones even if Debian has updates for them")
     arguments = parser.parse_args()
     if arguments.arm64 and arguments.etcd not in ETCD_KEYWORDS and not arguments.arm64_etcd:
         parser.error("--etcd names a file for this machine, so name one for arm64 with --arm64-etcd")
@@ -117,7 +122,8 @@ def main() -> int:
         with tempfile.TemporaryDirectory(prefix="release-", dir=arguments.output.resolve().parent) as folder:
             staged = pathlib.Path(folder, "output")
             staged.mkdir()
-            notices = make_release(builds, arguments.only, pathlib.Path(folder), staged)
+            notices = make_release(builds, arguments.only, pathlib.Path(folder), staged,
+                                   allow_outdated=arguments.allow_outdated)
             staged.rename(arguments.output)
     except (ReleaseError, OSError) as error:
         print(f"make_release.py: {error}", file=sys.stderr)
@@ -129,6 +135,8 @@ def main() -> int:
         print(notice)
     if build.commit.endswith(("-dirty", "unknown")):
         print("Do not publish these files, because they were not built from a clean commit.")
+    if arguments.allow_outdated:
+        print("Do not publish these files, because they may lack Debian's updates.")
     return 0
 
 

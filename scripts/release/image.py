@@ -62,6 +62,7 @@ def assemble(system: System, unpacked: pathlib.Path, root: pathlib.Path) -> set[
     (root / "etc/ssl/certs/ca-certificates.crt").write_bytes(roots)
     # For calendar periods. The entries in lower case are other views of the same zones.
     shutil.copytree(ZONES, root / ZONES.relative_to("/"), symlinks=True, ignore=shutil.ignore_patterns("[a-z]*"))
+    shutil.copy(ZONES / "tzdata.zi", root / ZONES.relative_to("/"))  # It has their version and their former names.
     (root / "etc/passwd").write_text(f"root:x:0:0::/:/bin/sh\nholdfast:x:{USER}:{USER}::/var/lib/holdfast:/bin/sh\n")
     (root / "etc/group").write_text(f"root:x:0:\nholdfast:x:{USER}:\n")
     (root / "etc/nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files dns\n")

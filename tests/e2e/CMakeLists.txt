@@ -35,6 +35,7 @@ set(needed_by_chart_pods holdfast-launcher)
 set(needed_by_chart_rollouts holdfast-launcher)
 set(needed_by_compose holdfast-launcher)
 set(needed_by_image holdfast-launcher)
+set(needed_by_release holdfast-launcher)
 set(needed_by_tarball holdfast-launcher)
 
 # etcd 3.5 is the default. These tests run a second time with Debian 12's etcd 3.4, as e2e.NAME_etcd34.

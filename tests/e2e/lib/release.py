@@ -50,7 +50,7 @@ def files(*parts):
         return pathlib.Path(given).resolve()
     folder = module_folder() / "release"
     output_of(sys.executable, CHECKOUT / "scripts/make_release.py", os.path.dirname(harness.BINARY), folder,
-              "--only", *parts)
+              "--allow-outdated", "--only", *parts)
     return folder
 
 

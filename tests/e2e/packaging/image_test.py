@@ -77,6 +77,7 @@ class Running(harness.TestCase):
             self.assertIn(VERSION, server.output(program, "--version"))
         self.assertIn("<script", server.output("wget", "-qO-", "http://127.0.0.1:7420/ui"))
         server.output("holdfast", "lock", "job", "--once-per", "day", "--time-zone", "Asia/Tokyo", "--", "true")
+        self.assertRegex(server.output("holdfast", "status"), r"time_zones_version +20\d\d[a-z]")
         server.output("holdfast", "acquire", "a", "--ttl", "10m")
         server.kill()
 

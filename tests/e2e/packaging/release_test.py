@@ -86,6 +86,32 @@ class Versions(harness.TestCase):
         self.assertEqual(commit_of(clone / "unpacked"), commit)
 
 
+class Updates(harness.TestCase):
+    """Packs the image's files while scripts stand in for apt."""
+
+    def pack(self, outdated, valid_until="Fri, 01 Jan 2100 00:00:00 UTC"):
+        pathlib.Path(self.path("security_InRelease")).write_text(f"Valid-Until: {valid_until}\n")
+        for name, text in (("apt-get", f"echo {self.path('security_main_Packages')}"), ("apt-cache", f"""shift
+                for name; do
+                  case $name in {outdated}) newest=2 ;; *) newest=1 ;; esac
+                  printf '%s:\\n  Installed: 1\\n  Candidate: %s\\n' $name $newest
+                done""")):
+            pathlib.Path(self.path(name)).write_text(f"#!/bin/sh\n{text}\n")
+            os.chmod(self.path(name), 0o755)
+        done = subprocess.run([sys.executable, CHECKOUT / "scripts/make_release.py", os.path.dirname(harness.BINARY),
+                               self.path("release"), "--only", "rootfs", "--etcd", shutil.which("etcd")],
+                              capture_output=True, text=True, check=False,
+                              env=os.environ | {"PATH": f"{self.folder}:{os.environ['PATH']}"})
+        self.assertEqual(done.returncode == 0, os.path.exists(self.path("release")), done.stderr)
+        return done.stderr
+
+    def test_a_release_needs_the_updates_of_what_it_bundles(self):
+        self.assertEqual(re.findall(r"^  (\S+) 1 ", self.pack("libssl3|tzdata|libcli11-dev|sed"), re.M),
+                         ["libcli11-dev", "libssl3", "tzdata"])
+        self.assertIn("no current list", self.pack("sed", valid_until="Sat, 01 Jan 2000 00:00:00 UTC"))
+        self.assertEqual(self.pack("sed"), "")
+
+
 # These stand in for apt. Each suite is a folder below the mirror, with the packages that it has.
 FAKE_APT = """#!/bin/sh
 suite=$(cut -d ' ' -f 3,4 sources.list | tr ' ' /)
@@ -158,9 +184,11 @@ class ChoiceOfEtcd(harness.TestCase):
         return answer[1]
 
     def test_the_recorded_build_is_used_while_a_suite_has_it(self):
-        self.publish(sid="3.5.36-1", forky="3.5.30-2", trixie="3.5.16-4")
-        self.assertIn("member's status. This cannot affect", self.expect([], 0, "3.5.30-2", "the recorded etcd"))
-        self.assertNotIn("known bug", self.expect(["--etcd", "newest"], 0, "3.5.36-1", "As you asked"))
+        self.publish(sid="3.5.37-1", forky="3.5.30-2", trixie="3.5.16-4")
+        printed = self.expect([], 0, "3.5.30-2", "the recorded etcd")
+        self.assertIn("member's status. This cannot affect", printed)
+        self.assertIn("all keys after it. This cannot affect", printed)
+        self.assertNotIn("known bug", self.expect(["--etcd", "newest"], 0, "3.5.37-1", "As you asked"))
         self.expect(["--etcd", "recorded"], 0, "3.5.30-2", "the recorded etcd")
 
     def test_the_newest_build_is_used_after_that_and_can_be_recorded(self):
