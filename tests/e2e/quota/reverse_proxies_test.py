@@ -22,6 +22,8 @@ from quota.agent_test import Agent, AgentTest, Peer, Reply
 EXAMPLES = os.path.join(harness.REPOSITORY, "examples")
 BURST = 5
 PREFLIGHT = {"Origin": "https://app.example.com", "Access-Control-Request-Method": "GET"}
+# A browser sends these when its user follows a link from another site.
+FROM_ANOTHER_SITE = {"Sec-Fetch-Site": "cross-site", "Origin": "https://other.example.com"}
 CUSTOMER = "123e4567-e89b-42d3-a456-426614174000"
 API_KEY = "sk-" + "demo" * 26
 AS_CUSTOMER = {"X-Api-Key": API_KEY}
@@ -171,7 +173,7 @@ class Limits(Case):
 
     def check(self, agent: Agent, address: str, away: int) -> None:
         def get(path: str = "/", headers: dict[str, str] | None = None) -> Reply:
-            return self.send(address, "GET", path, headers)
+            return self.send(address, "GET", path, FROM_ANOTHER_SITE | (headers or {}))
 
         self.assertEqual(get().status, 503, "the pool does not exist yet")
         # The pool refills one token in a thousand seconds, so only the burst is available.
@@ -198,7 +200,7 @@ class Limits(Case):
         def get(path: str, source: str, headers: dict[str, str] | None = None) -> Reply:
             connection = http.client.HTTPConnection(address, timeout=harness.DEADLINE, source_address=(source, 0))
             with contextlib.closing(connection):
-                connection.request("GET", path, headers=headers or {})
+                connection.request("GET", path, headers=FROM_ANOTHER_SITE | (headers or {}))
                 return Reply(connection.getresponse())
 
         for status, remaining in ((200, 1), (200, 0), (429, 0)):
@@ -382,6 +384,7 @@ class Billing(Case):
                    ADMIN_SOCKET=self.path("admin"), **{f"NODE{number}": node for number, node in enumerate(nodes, 1)})
         with self.billing("api", served=0, billed=7), contextlib.closing(Peer(address)) as peer:
             self.assertEqual([peer.call("GET", "/v1/check?pool=api").status for _ in range(6)], [200] * 6)
+            self.assertEqual(self.checks[-1]["X-Forwarded-For"], "127.0.0.1")
             self.faults.append("close")
             with contextlib.suppress(ConnectionError):
                 self.assertEqual(peer.call("GET", "/v1/check?pool=api").status, 502)
