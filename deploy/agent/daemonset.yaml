@@ -44,8 +44,10 @@ spec:
             - --data-dir=/var/lib/holdfast
             - --endpoints=holdfast-client:7420
             - --ca=/etc/holdfast/tls/ca.crt
-            # Only metrics and /healthz: other machines reach this address.
+            # The kubelet and Prometheus must reach this address, which has no TLS or authentication. It serves
+            # metrics, health checks and, with --region, rate limits, but no locks.
             - --http=[::]:7440
+            - --insecure
           ports:
             - {name: metrics, containerPort: 7440}
           readinessProbe:

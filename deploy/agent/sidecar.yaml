@@ -30,8 +30,10 @@ spec:
             - --endpoints=holdfast-client:7420
             - --ca=/etc/holdfast/tls/ca.crt
             - --token-file=/etc/holdfast/token/token
-            # Only metrics and /healthz: other machines reach this address.
+            # The kubelet and Prometheus must reach this address, which has no TLS or authentication. It serves
+            # metrics, health checks and, with --region, rate limits, but no locks.
             - --http=[::]:7440
+            - --insecure
           ports:
             - {name: metrics, containerPort: 7440}
           # The worker starts when this has succeeded.

@@ -20,7 +20,7 @@ x-node: &node
     HOLDFAST_CA: /run/holdfast/cluster/admin/ca.pem
     HOLDFAST_TOKEN_FILE: /run/holdfast/cluster/admin/token
   stop_grace_period: 30s
-  restart: on-failure
+  restart: unless-stopped
   ulimits:
     nofile: 131072
 services:

@@ -24,7 +24,7 @@ services:
       start_period: 30s
     # stop_timeout of the server (5s) and some room for the last append.
     stop_grace_period: 30s
-    restart: on-failure
+    restart: unless-stopped
     read_only: true
     tmpfs: [/tmp]
     cap_drop: [ALL]

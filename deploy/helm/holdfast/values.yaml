@@ -24,6 +24,7 @@ image:
 
 # Lets servers run without TLS or without identities. Use it only for a trial. Anonymous clients have the role user,
 # but the command line in a server's own pod is an administrator.
+# It also lets agents and an external etcd do without TLS.
 insecure: false
 
 # The certificate of the API. A cluster with the built-in etcd generates and renews one by default. Over an external
@@ -85,12 +86,13 @@ cluster:
 # Except for quotaBytes, these values are for an external etcd.
 etcd:
   # Its members, each as HOST:PORT. A release cannot change between an external and the built-in etcd.
+  # docs/operating/external-etcd.md says which versions to use.
   endpoints: []
   # The prefix of the cluster's keys. By default it is /holdfast.NAMESPACE.NAME, so that releases can share an etcd.
   prefix: ""
   # The space quota of each member. For an external etcd, this must equal its --quota-backend-bytes.
   quotaBytes: 2GiB
-  # A secret with the ca.crt of etcd. Without it, connections to etcd do not use TLS.
+  # A secret with the ca.crt of etcd. To do without TLS, begin the endpoints with http:// instead.
   tlsSecretName: ""
   # Presents tls.crt and tls.key of that secret to etcd.
   clientCertificate: false
@@ -98,10 +100,12 @@ etcd:
   user: ""
   passwordSecretName: ""
 
+# The agent runs with --insecure, because probes and Prometheus must reach its port 7440, which has no TLS or
+# authentication. That port serves no locks, but with --region or rules, whoever reaches it can spend quota.
 agent:
   # The servers, each as HOST:PORT. The modes agent and sidecar need at least one.
   endpoints: []
-  # A secret with the ca.crt of the servers. Without it, the agent does not use TLS.
+  # A secret with the ca.crt of the servers. To do without TLS, begin the endpoints with http:// instead.
   caSecretName: ""
   # A secret with the agent's token, under the key tokenKey. Whoever can open the socket acts with that token.
   # Without it, each client sends its own.
@@ -126,8 +130,9 @@ service:
   loadBalancerSourceRanges: []
   externalTrafficPolicy: ""
 
-# An Ingress for the HTTP API, the Lease API and the console. If the servers use TLS, tell the controller so, as with
-# the annotation nginx.ingress.kubernetes.io/backend-protocol: HTTPS. Add its pods to networkPolicy.clients.
+# An Ingress for the HTTP API, the Lease API and the console. It needs identities and TLS.
+# If the servers use TLS, tell the controller so, as with the annotation
+# nginx.ingress.kubernetes.io/backend-protocol: HTTPS. Add its pods to networkPolicy.clients.
 # The chart turns the retries of ingress-nginx off, because a repeated GET /v1/check is counted twice. With another
 # controller, send those checks to the service instead.
 ingress:
@@ -140,6 +145,8 @@ ingress:
   hosts: []
   # A secret with the certificate that the controller presents.
   tlsSecretName: ""
+  # Allows an Ingress without that secret, if a load balancer or the controller's default certificate provides TLS.
+  externalTls: false
 
 # Limits who can connect to the pods. Each entry is a peer of a NetworkPolicy, and an empty list allows nobody.
 networkPolicy:

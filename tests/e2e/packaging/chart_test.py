@@ -171,7 +171,7 @@ class ApiServer(harness.TestCase):
                                "loadBalancerSourceRanges": ["192.0.2.0/24"], "externalTrafficPolicy": "Local"},
                    "ingress": {"enabled": True, "className": "nginx", "hosts": ["a.example"], "tlsSecretName": "a",
                                "servicePort": "grpc"}}
-        for values in (VARIANTS["agent"], {**VARIANTS["cluster"], "ingress": {"enabled": True}},
+        for values in (VARIANTS["agent"], {**VARIANTS["cluster"], "ingress": {"enabled": True, "externalTls": True}},
                        {**BUILT_IN, **exposed}):
             objects = helm.render(CHART, {**values, **PLATFORM}, namespace="platform")
             self.succeeds(self.kubectl("create", "--dry-run=server", "--validate=strict", "-f", "-", objects=[
@@ -277,6 +277,11 @@ class Rendering(unittest.TestCase):
                 ({**BUILT_IN, **SECURE, "cluster": {"tlsSecretName": "holdfast-tls"}}, "a CA of its own"),
                 ({**cluster, "cluster": {"tlsSecretName": "nodes"}}, "without etcd.endpoints"),
                 ({**VARIANTS["agent"], "ingress": {"enabled": True}}, "ingress.enabled is used only"),
+                ({"insecure": True, "ingress": {"enabled": True}}, "an Ingress needs auth.identities"),
+                ({**cluster, "ingress": {"enabled": True}}, "an Ingress needs ingress.tlsSecretName"),
+                ({"mode": "agent", "agent": {"endpoints": ["a:1"]}}, "needs agent.caSecretName"),
+                ({**cluster, "etcd": {"endpoints": ["etcd:2379"]}}, "needs etcd.tlsSecretName"),
+                ({**BUILT_IN, "auth": {"identities": [{"name": "a", "allow": []}]}}, "allow"),
                 ({**cluster, "mode": "single"}, "only with mode=cluster"),
                 ({**cluster, "etcd": {"endpoints": ["etcd"]}}, "endpoints"),
                 ({**cluster, "etcd": {"endpoints": ["etcd:2379"], "user": "me"}}, "set both etcd.user"),
@@ -361,6 +366,13 @@ class Rendering(unittest.TestCase):
         text = json.dumps([helm.render(CHART, VARIANTS[name]) for name in ("single", "agent")])
         for port in (7421, 7422, 7440):
             self.assertIn(f"[::]:{port}", text)
+
+    def test_an_agent_sends_tokens_without_tls_only_if_it_is_told_to(self):
+        for insecure, ca, first, expected in ((False, "", "http://a:1", "http://a:1"), (True, "ca", "a:1", "a:1"),
+                                              (True, "", "a:1", "http://a:1")):
+            workload, = of_kind(helm.render(CHART, {"mode": "agent", "insecure": insecure, "agent": {
+                "endpoints": [first, "b:1"], "caSecretName": ca}}), "DaemonSet")
+            self.assertIn(f"--endpoints={expected},b:1", pods.pod_spec(workload)["containers"][0]["args"])
 
     def test_a_trial_has_a_local_administrator_with_any_image(self):
         for image in ({}, {"tag": "mine"}):

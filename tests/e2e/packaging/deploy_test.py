@@ -133,6 +133,7 @@ class Kubernetes(Case):
         answer = harness.run("server", *self.arguments(), "--print-config")
         self.assertEqual(0, answer.code, answer)
         self.assertIn('address = "holdfast-0.holdfast.holdfast.svc:7430"', answer.out)
+        self.assertIn('peers = "*.holdfast.holdfast.svc"', answer.out)
 
     def test_grpc_accepts_the_documented_certificate_for_the_addresses_of_a_node(self) -> None:
         with open(os.path.join(KUBERNETES, "kustomization.yaml"), encoding="utf-8") as file:
@@ -148,6 +149,13 @@ class Kubernetes(Case):
             done = subprocess.run(["/usr/bin/python3", "-c", CHECK_NAME, server.address, cert, host], text=True,
                                   capture_output=True, check=False)
             self.assertEqual(0, done.returncode, f"{host}: {done.stderr}")
+
+
+class Compose(harness.TestCase):
+    def test_servers_start_again_after_a_reboot(self) -> None:
+        for name in ("compose", "cluster"):
+            services = documents(os.path.join(REPOSITORY, f"deploy/docker/{name}.yaml"))[0]["services"]
+            self.assertEqual({one.get("restart") for one in services.values() if "ports" in one}, {"unless-stopped"})
 
 
 class Agents(agents.TestCase):
@@ -175,7 +183,8 @@ class Agents(agents.TestCase):
                    for option, value in options.items() if value.startswith("/")}
             own["--token-file"] = self.write("token", "a-token-of-a-worker")
             own["--http"] = f"127.0.0.1:{harness.free_port()}"
-            words = [f"{option}={own.get(option, value)}" for option, value in options.items()
+            self.assertIn("--insecure", options)
+            words = [f"{option}={own.get(option, value)}".removesuffix("=") for option, value in options.items()
                      if option not in ("--sessions", "--socket", "--endpoints", "--ca")]
             self.agent(service.address, *words, name=name).json("acquire", name)
             ports = {port["name"]: port["containerPort"] for port in containers["agent"]["ports"]}

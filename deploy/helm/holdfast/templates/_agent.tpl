@@ -10,9 +10,11 @@ args:
   # The clients run as other users. Only those that mount the socket's folder can reach it.
   - --socket-mode=666
   - --data-dir=/var/lib/holdfast/agent
-  # On an address that other machines reach, this serves metrics, health checks and rate limits, but no locks.
+  # The kubelet and Prometheus must reach this address, which has no TLS or authentication. It serves metrics, health
+  # checks and rate limits, but no locks.
   - --http=[::]:7440
-  - {{ printf "--endpoints=%s" (join "," $agent.endpoints) | quote }}
+  - --insecure
+  - {{ include "holdfast.endpoints" (list . $agent.endpoints $agent.caSecretName) | print "--endpoints=" | quote }}
   {{- if $agent.caSecretName }}
   - --ca=/etc/holdfast/ca/ca.crt
   {{- end }}

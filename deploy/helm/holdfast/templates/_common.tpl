@@ -182,3 +182,12 @@ secret:
   defaultMode: 288  # 0440
   items: [{key: ca.crt, path: ca.crt}, {key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
 {{- end -}}
+
+{{/*
+Joins a list of endpoints. It takes the root context, the list, and the name of the secret with their CA. In a trial
+without that secret, the prefix http:// lets secrets travel without TLS.
+*/}}
+{{- define "holdfast.endpoints" -}}
+{{- $endpoints := join "," (index . 1) -}}
+{{- if and (first .).Values.insecure (not (last .)) (not (contains "://" $endpoints)) }}http://{{ end }}{{ $endpoints }}
+{{- end -}}

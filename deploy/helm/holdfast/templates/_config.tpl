@@ -46,7 +46,7 @@ peers = "holdfast-node"
 {{- $etcd := .Values.etcd }}
 
 [etcd]
-endpoints = {{ join "," $etcd.endpoints | toJson }}
+endpoints = {{ include "holdfast.endpoints" (list . $etcd.endpoints $etcd.tlsSecretName) | toJson }}
 prefix = {{ $etcd.prefix | default (printf "/holdfast.%s.%s" .Release.Namespace (include "holdfast.name" .)) | toJson }}
 quota_bytes = {{ toJson $etcd.quotaBytes }}
 {{- if $etcd.tlsSecretName }}

@@ -32,9 +32,17 @@
   {{- end }}
 {{- else if not $values.agent.endpoints }}
   {{- fail "an agent needs agent.endpoints" }}
+{{- else if not (or $values.agent.caSecretName $values.insecure (join "," $values.agent.endpoints | contains "://")) }}
+  {{- fail "an agent needs agent.caSecretName; to send tokens without TLS, begin agent.endpoints with http://" }}
 {{- end }}
-{{- if and ($values.ingress).enabled (not (include "holdfast.isServer" .)) }}
-  {{- fail "ingress.enabled is used only with mode=single or mode=cluster" }}
+{{- if ($values.ingress).enabled }}
+  {{- if not (include "holdfast.isServer" .) }}
+    {{- fail "ingress.enabled is used only with mode=single or mode=cluster" }}
+  {{- else if not $identities }}
+    {{- fail "an Ingress needs auth.identities, because it forwards every route" }}
+  {{- else if not (or $values.ingress.tlsSecretName $values.ingress.externalTls $values.insecure) }}
+    {{- fail "an Ingress needs ingress.tlsSecretName; if a balancer or the controller's own certificate provides TLS, set ingress.externalTls=true" }}
+  {{- end }}
 {{- end }}
 {{- if and $values.cluster.tlsSecretName (not $ownEtcd) }}
   {{- fail "cluster.tlsSecretName is used only with mode=cluster, and without etcd.endpoints" }}
@@ -59,6 +67,9 @@
   {{- end }}
   {{- if ne (empty $values.etcd.user) (empty $values.etcd.passwordSecretName) }}
     {{- fail "set both etcd.user and etcd.passwordSecretName" }}
+  {{- end }}
+  {{- if not (or $values.etcd.tlsSecretName $values.insecure (join "," $values.etcd.endpoints | contains "://")) }}
+    {{- fail "an external etcd needs etcd.tlsSecretName; to use it without TLS, begin etcd.endpoints with http://" }}
   {{- end }}
 {{- else if $values.etcd.endpoints }}
   {{- fail "etcd.endpoints is used only with mode=cluster" }}
