@@ -6,11 +6,14 @@
 #include <cstdio>
 #include <memory>
 #include <system_error>
+#include <utility>
 
 #include "common/base/errors.h"
 
 namespace holdfast {
 namespace {
+
+constexpr std::string_view kBlank = " \t";
 
 struct Close {
   void operator()(std::FILE* file) const { std::fclose(file); }
@@ -39,7 +42,6 @@ Result<std::string> ReadTextFile(const std::string& path, std::size_t bytes_max)
 
 std::vector<std::string> LinesOf(std::string_view text) {
   constexpr std::string_view kMark = "\xef\xbb\xbf";
-  constexpr std::string_view kBlank = " \t";
   if (text.starts_with(kMark)) {
     text.remove_prefix(kMark.size());
   }
@@ -57,9 +59,15 @@ std::vector<std::string> LinesOf(std::string_view text) {
 }
 
 std::vector<std::string> TokensOf(std::string_view text) {
-  std::vector<std::string> lines = LinesOf(text);
-  std::erase_if(lines, [](const std::string& line) { return line.starts_with("# "); });
-  return lines;
+  std::vector<std::string> tokens;
+  for (std::string& line : LinesOf(text)) {
+    if (!line.starts_with('#')) {
+      const std::size_t comment = std::min(line.find(" #"), line.find("\t#"));
+      line.resize(line.find_last_not_of(kBlank, comment) + 1);
+      tokens.push_back(std::move(line));
+    }
+  }
+  return tokens;
 }
 
 }  // namespace holdfast

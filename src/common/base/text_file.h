@@ -17,7 +17,7 @@ Result<std::string> ReadTextFile(const std::string& path, std::size_t bytes_max 
 
 // Splits at \n, \r or both. A byte order mark, blanks around a line and empty lines are dropped.
 std::vector<std::string> LinesOf(std::string_view text);
-// Like LinesOf(), but also drops lines that begin with "# ".
+// Like LinesOf(), but drops comments. One begins with a # at the start of a line or after a blank.
 std::vector<std::string> TokensOf(std::string_view text);
 
 }  // namespace holdfast

@@ -17,8 +17,14 @@ TEST(TextFile, LinesEndAsOnAnySystem) {
       text.append(line).append(end);
     }
     EXPECT_THAT(LinesOf(text), ElementsAre("# the old one last", "one", "two"));
-    EXPECT_THAT(TokensOf(text + "#three"), ElementsAre("one", "two", "#three"));
+    EXPECT_THAT(TokensOf(text + "#three"), ElementsAre("one", "two"));
   }
+}
+
+TEST(TextFile, ACommentIsNeverAToken) {
+  EXPECT_THAT(TokensOf("####################\n#rotated in May\n \t#indented\n#\n"), ElementsAre());
+  EXPECT_THAT(TokensOf("one  # ops\ntwo\t#ops # May\nthree #\nfo#ur#\n"),
+              ElementsAre("one", "two", "three", "fo#ur#"));
 }
 
 }  // namespace

@@ -39,6 +39,8 @@ TEST(Keyring, FirstKeySignsAndAnyKeyVerifies) {
 TEST(Keyring, AcceptsByteOrderMarkCommentsAndSpaces) {
   EXPECT_EQ(*Keyring::Parse("\xEF\xBB\xBF# since May\r\n\r\n " + Key('a') + " \r\n"),
             *Keyring::Parse(Key('a')));
+  EXPECT_EQ(*Keyring::Parse(Key('#') + "\n" + Key('a') + " # new"), *Keyring::Parse(Key('a')));
+  EXPECT_THAT(Keyring::Parse(Key('-')).error().message, HasSubstr("begin a comment with #"));
   EXPECT_THAT(Keyring::Parse("secret").error().message, HasSubstr("only 6 characters"));
   EXPECT_THAT(Keyring::Parse("\n").error().message, HasSubstr("0 keys"));
   EXPECT_THAT(Keyring::Parse("\xFF\xFE" + Key('a')).error().message, HasSubstr("UTF-8"));

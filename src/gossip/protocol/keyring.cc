@@ -12,6 +12,7 @@
 #include "common/base/check.h"
 #include "common/base/id.h"
 #include "common/base/text_file.h"
+#include "common/base/token_file.h"
 
 namespace holdfast::gossip {
 namespace {
@@ -42,12 +43,15 @@ Result<Keyring> Keyring::Parse(std::string_view text) {
     if (!std::all_of(key.begin(), key.end(), [](char c) { return c > ' ' && c <= '~'; })) {
       return invalid("a key contains spaces, or the file is not saved as ASCII or UTF-8");
     }
+    if (LooksLikeComment(key)) {
+      return invalid("a line has no letter or digit; begin a comment with #");
+    }
     if (key.size() < kMinKeyLength) {
       return invalid(fmt::format("a key has only {} characters", key.size()));
     }
   }
   if (keys.empty() || keys.size() > kMaxKeys) {
-    return invalid(fmt::format("the file contains {} keys", keys.size()));
+    return invalid(fmt::format("the file contains {} keys{}", keys.size(), kCommentRule));
   }
   return Keyring(std::move(keys));
 }

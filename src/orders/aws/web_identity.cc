@@ -59,7 +59,7 @@ Result<std::string> ReadToken(const std::string& path) {
                ? IoError("the name of the token file is itself a token: set the path of a file")
                : text.error();
   }
-  const std::vector<std::string> lines = LinesOf(*text);
+  const std::vector<std::string> lines = TokensOf(*text);
   if (lines.size() != 1) {
     return IoError(fmt::format("the token file {} {}", path,
                                lines.empty() ? "is empty" : "has more than one line"));

@@ -79,10 +79,7 @@ Result<std::vector<std::string>> ParseWebhookSecrets(std::string_view text) {
     return SecretError("the file is UTF-16 or binary; save it as UTF-8");
   }
   std::vector<std::string> keys;
-  for (const std::string& line : LinesOf(text)) {
-    if (line.starts_with('#')) {
-      continue;
-    }
+  for (const std::string& line : TokensOf(text)) {
     Result<std::string> key = ParseSecret(line, keys.size() + 1);
     if (!key.ok()) {
       return key.error();

@@ -21,7 +21,7 @@ std::string MakeSecret(int groups) {
 
 TEST(WebhookSecrets, AreReadAsEditorsSaveThem) {
   const auto keys = ParseWebhookSecrets("\xef\xbb\xbf#new\r\n " + MakeSecret(8) +
-                                        "\t\r\n\r\n# old\n" + MakeSecret(21) + "YQ==");
+                                        "\t# new\r\n\r\n####\n# old\n" + MakeSecret(21) + "YQ==");
   ASSERT_TRUE(keys.ok());
   EXPECT_EQ(*keys, (std::vector{std::string(24, 'a'), std::string(64, 'a')}));
 }

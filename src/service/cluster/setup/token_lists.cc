@@ -2,13 +2,17 @@
 
 #include "common/auth/token_hash.h"
 #include "common/base/text_file.h"
+#include "common/base/token_file.h"
 
 namespace holdfast::cluster {
 namespace {
 
-// A comment stays as it is.
+// A comment stays as it is. So does one that lacks its #, because a server would accept its hash.
 std::string HashLine(const std::string& line) {
-  return TokensOf(line).empty() ? line : auth::LineOfHash(auth::HashOfLine(line));
+  const std::vector<std::string> tokens = TokensOf(line);
+  return tokens.empty() || LooksLikeComment(tokens[0])
+             ? line
+             : auth::LineOfHash(auth::HashOfLine(tokens[0]));
 }
 
 }  // namespace
