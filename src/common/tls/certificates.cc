@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -76,14 +77,12 @@ bool IsAddress(const std::string& host) {
 }
 
 // A kind of name that the constraints do not mention would be allowed without any limit.
+// Addresses must stay unmentioned all the same if there is one: BoringSSL cannot compare them, and
+// rejects a certificate that has an address under any constraint on addresses, critical or not.
 std::string NameConstraintsFor(const std::vector<std::string>& hosts) {
   std::string text = "critical";
   for (const std::string& host : hosts) {
-    const char* mask = host.find(':') == std::string::npos
-                           ? "/255.255.255.255"
-                           : "/ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff";
-    text += IsAddress(host) ? ",permitted;IP:" + host + mask
-                            : ",permitted;DNS:" + host.substr(host.starts_with("*.") ? 2 : 0);
+    text += IsAddress(host) ? "" : ",permitted;DNS:" + host.substr(host.starts_with("*.") ? 2 : 0);
   }
   text += std::ranges::all_of(hosts, IsAddress) ? ",permitted;DNS:invalid" : "";
   return std::ranges::any_of(hosts, IsAddress)
@@ -304,6 +303,18 @@ bool IsSignedBy(const std::string& chain, const std::string& authorities) {
       X509_verify_cert(context.get()) == 1;
   ERR_clear_error();
   return verified;
+}
+
+bool AuthoritiesOverlap(const std::string& authorities, const std::string& others) {
+  const auto has_one_below = [](const std::string& lower, const std::string& upper) {
+    const std::vector<std::string> anchors = SplitCertificates(upper);
+    return std::ranges::any_of(SplitCertificates(lower), [&](const std::string& each) {
+      // A CA that was renewed has another certificate for the same key.
+      return IsSignedBy(each + lower, upper) ||
+             std::ranges::any_of(anchors, std::bind_front(HaveSameKey, each));
+    });
+  };
+  return has_one_below(authorities, others) || has_one_below(others, authorities);
 }
 
 bool IsValidForHost(const std::string& certificate, const std::string& host) {

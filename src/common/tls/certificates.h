@@ -34,7 +34,9 @@ struct CertificateRequest {
   bool for_server = false;
   bool for_client = false;
   Duration life{};
-  bool is_intermediate = false;  // It is a CA, but only for `hosts` and their subdomains.
+  // It is a CA, but only for `hosts` and their subdomains. If one of them is an IP address, it can
+  // sign for any address.
+  bool is_intermediate = false;
 };
 
 // A certificate is valid from this long before it is issued, because a clock may be behind.
@@ -63,6 +65,8 @@ bool NamesAsIssuer(const std::string& certificate, const std::string& authority)
 // `chain` is a certificate with its intermediates, and `authorities` may list several CAs. The time
 // is not checked.
 bool IsSignedBy(const std::string& chain, const std::string& authorities);
+// Returns whether two CA files share a CA, or one has a CA that the other has signed.
+bool AuthoritiesOverlap(const std::string& authorities, const std::string& others);
 bool IsValidForHost(const std::string& certificate, const std::string& host);
 
 }  // namespace holdfast::tls

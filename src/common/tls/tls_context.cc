@@ -14,6 +14,7 @@
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
 #include "common/tls/certificates.h"
+#include "common/tls/trust_anchors.h"
 
 namespace holdfast::tls {
 namespace {
@@ -40,6 +41,7 @@ void Restrict(ssl::context& context) {
 void RequireClients(ssl::context& context) {
   error_code error;
   context.set_verify_mode(ssl::verify_peer | ssl::verify_fail_if_no_peer_cert, error);
+  AllowIntermediateAnchors(context.native_handle());
   // A client that has several certificates chooses by the names of the CAs.
   auto* authorities = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context.native_handle()));
   for (int i = 0; i < sk_X509_num(authorities); ++i) {
@@ -175,6 +177,7 @@ std::string WhyUntrusted(const std::string& endpoint, const std::string& ca_path
   error_code ignored;
   ca_path.empty() ? context.set_default_verify_paths(ignored)
                   : context.load_verify_file(ca_path, ignored);
+  AllowIntermediateAnchors(context.native_handle());
   const std::unique_ptr<BIO, decltype(&BIO_free_all)> link(
       BIO_new_ssl_connect(context.native_handle()), BIO_free_all);
   SSL* session = nullptr;

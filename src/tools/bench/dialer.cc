@@ -14,6 +14,7 @@
 
 #include "common/base/check.h"
 #include "common/base/errors.h"
+#include "common/tls/trust_anchors.h"
 
 namespace holdfast::bench {
 namespace {
@@ -155,6 +156,7 @@ Result<Dialer> Dialer::Create(const std::optional<tls::TlsFiles>& tls) {
     return InvalidArgument(field, "a PEM file", path + ": " + TakeOpenSslReason());
   };
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
+  holdfast::tls::AllowIntermediateAnchors(context);
   if ((tls->ca.empty() ? SSL_CTX_set_default_verify_paths(context)
                        : SSL_CTX_load_verify_file(context, tls->ca.c_str())) != 1) {
     return unusable("ca", tls->ca);

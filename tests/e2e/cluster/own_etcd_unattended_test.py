@@ -67,10 +67,11 @@ class Clients(machines.TestCase):
                     "java": ["java", "-Djavax.net.ssl.trustStore=trust", "-Djavax.net.ssl.trustStorePassword=secret",
                              "Get", url],
                     "holdfast": [harness.BINARY, "status", "--ca", self.ca, "--endpoints", host, "--timeout", "3s"],
+                    "boringssl": ["bssl-tool", "client", "-connect", f"{host}:7420", "-root-certs", self.ca],
                     "chromium": [shutil.which("chromium") or "chromium-browser", "--headless", "--no-sandbox",
                                  "--dump-dom", url]}
         done = {name: subprocess.run(command, cwd=self.folder, env=self.env, capture_output=True, timeout=120,
-                                     check=False) for name, command in commands.items()}
+                                     stdin=subprocess.DEVNULL, check=False) for name, command in commands.items()}
         return {name for name, each in done.items()
                 if each.returncode == 0 and (name != "chromium" or b"feature_level" in each.stdout)}
 
@@ -78,7 +79,8 @@ class Clients(machines.TestCase):
         """The server starts with an expired certificate, so the clients see one that it has issued itself."""
         certificates.age_api(self.files, -DAY, 365 * DAY)
         server = self.serve()
-        self.assertEqual(self.accepting_clients(own), {"curl", "go", "python", "node", "java", "holdfast", "chromium"})
+        self.assertEqual(self.accepting_clients(own),
+                         {"curl", "go", "python", "node", "java", "holdfast", "boringssl", "chromium"})
         server.stop()
         is_address = foreign == machines.WORKSTATION
         name = x509.IPAddress(ipaddress.ip_address(foreign)) if is_address else x509.DNSName(foreign)

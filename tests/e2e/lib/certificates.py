@@ -46,11 +46,28 @@ def age_api(credentials, left, life):
 
 
 def create_self_signed(stem, name, *extensions, days=3650):
+    create(stem, name, extensions, days)
+
+
+def create(stem, name, extensions, days, issuer=None):
     stem.parent.mkdir(parents=True, exist_ok=True)
+    signer = ["-CA", f"{issuer}.pem", "-CAkey", f"{issuer}.key"] if issuer else []
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                     "-config", "/dev/null", "-subj", f"/CN={name}", "-days", str(days), "-keyout", f"{stem}.key",
-                    "-out", f"{stem}.pem", *(word for each in extensions for word in ("-addext", each))],
+                    "-out", f"{stem}.pem", *signer, *(word for each in extensions for word in ("-addext", each))],
                    capture_output=True, check=True)
+
+
+def create_hierarchy(folder):
+    """Writes NAME.pem and NAME.key for a `root` with the intermediate CAs `issuing` and `sibling`. They sign `member`
+    and `stranger`, which are chains for a server at 127.0.0.1 or a client."""
+    authority = ("basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign")
+    create(folder / "root", "root", authority, 90)
+    for issuer, name in ("issuing", "member"), ("sibling", "stranger"):
+        create(folder / issuer, issuer, authority, 90, folder / "root")
+        create(folder / name, name, ["subjectAltName=IP:127.0.0.1"], 90, folder / issuer)
+        with open(folder / f"{name}.pem", "a", encoding="ascii") as chain:
+            chain.write((folder / f"{issuer}.pem").read_text())
 
 
 def create_released_authorities(admin):

@@ -16,6 +16,7 @@
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "common/base/token_file.h"
+#include "common/tls/trust_anchors.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -79,6 +80,7 @@ Result<std::string> Exchange(const ApiServer& server, const std::string& request
     return DescribeFailure(server.address).WithContext(server.ca_file);
   }
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
+  tls::AllowIntermediateAnchors(context.get());
   const std::unique_ptr<BIO, decltype(&BIO_free_all)> stream(BIO_new_ssl_connect(context.get()),
                                                              BIO_free_all);
   SSL* session = nullptr;
