@@ -61,13 +61,16 @@ spec:
           command: [holdfast, server]
           args:
             - --config=/etc/holdfast/holdfast.toml
-            - --etcd=etcd-0.etcd:2379,etcd-1.etcd:2379,etcd-2.etcd:2379
+            # This etcd has no TLS. The network policy in etcd.yaml protects it.
+            - --etcd=http://etcd-0.etcd:2379,etcd-1.etcd:2379,etcd-2.etcd:2379
             - --node=$(POD_NAME)
             # Each node is in a zone of its own (podAntiAffinity).
             - --zone=$(POD_NAME)
             # gRPC rejects a wildcard certificate with only one label after the star.
             - --set=node.address=$(POD_NAME).holdfast.$(POD_NAMESPACE).svc:7430
             - --set=node.client_address=$(POD_NAME).holdfast.$(POD_NAMESPACE).svc:7420
+            # Only a certificate with this name is a node's. The CA may therefore sign others too.
+            - --set=node.peers=*.holdfast.$(POD_NAMESPACE).svc
           ports:
             - {name: grpc, containerPort: 7420}
             - {name: http, containerPort: 7422}

@@ -5,7 +5,7 @@
 # They also need two secrets: `holdfast-tls` with tls.crt, tls.key and ca.crt, and `holdfast-token` with the key
 # `admin`, a bearer token of at least 16 bytes.
 # The certificate must be valid for both clients and servers, and have these names:
-#   *.holdfast.holdfast.svc        the nodes (POD.SERVICE.NAMESPACE.svc)
+#   *.holdfast.holdfast.svc        the nodes (POD.SERVICE.NAMESPACE.svc); any certificate with it is a node's
 #   holdfast-client                for clients in this namespace
 #   holdfast-client.holdfast.svc   for clients in other namespaces
 apiVersion: kustomize.config.k8s.io/v1beta1

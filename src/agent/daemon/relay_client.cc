@@ -7,6 +7,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include "common/base/clock.h"
+#include "common/base/endpoints.h"
 #include "common/base/errors.h"
 #include "common/base/grpc_target.h"
 #include "holdfast/internal/v1/relay.grpc.pb.h"
@@ -93,6 +94,14 @@ void RelayClient::Dial(const sessions::Dial& dial) {
       !token.empty()) {
     authorization = "Bearer " + token;
   }
+  // A node that needs the withheld token rejects the link, and the client is then told why.
+  const Status may_send =
+      authorization.empty() || credential_.tls || credential_.allow_cleartext_token
+          ? Status()
+          : CheckCleartextSecret({dial.address}, "endpoints");
+  if (!may_send.ok()) {
+    authorization.clear();
+  }
   const sessions::LinkId id = dial.link;
   OpenLink& link = links_[id];
   link.connection = Connect(dial);
@@ -103,11 +112,16 @@ void RelayClient::Dial(const sessions::Dial& dial) {
         AddAuthorization(context, authorization);
         return stub->PrepareAsyncLink(&context, queue_.get());
       },
-      Link::Hooks{
-          .on_frame = [this, id](const std::string& frame) { hooks_.on_frame(id, frame); },
-          .on_broken = {},
-          .on_finished =
-              [this, id](const grpc::Status& status) { hooks_.on_broken(id, ErrorOf(status)); }});
+      Link::Hooks{.on_frame = [this, id](const std::string& frame) { hooks_.on_frame(id, frame); },
+                  .on_broken = {},
+                  .on_finished =
+                      [this, id, may_send](const grpc::Status& status) {
+                        Error error = ErrorOf(status);
+                        if (error.code == ErrorCode::kUnauthenticated && !may_send.ok()) {
+                          error.message = "in the agent's --endpoints, " + may_send.error().message;
+                        }
+                        hooks_.on_broken(id, error);
+                      }});
   link.stream->Start();
 }
 

@@ -30,6 +30,7 @@ struct Credential {
   bool tls = false;
   tls::TlsFiles files;
   std::function<std::string()> token;  // It is called for each new link, and may be null.
+  bool allow_cleartext_token = false;  // It applies to the tokens of the agent's clients too.
 };
 
 // This class is not thread-safe, so its owner must serialize the calls.

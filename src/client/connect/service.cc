@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #include "client/connect/reach.h"
+#include "common/base/endpoints.h"
+#include "common/base/status_macros.h"
 #include "common/base/token_file.h"
 
 namespace holdfast::cli {
@@ -56,7 +58,8 @@ std::string SameService(const Connection& connection) {
     words += value.empty() ? "" : " " + std::string(option) + " " + Quoted(value);
   };
   if (connection.endpoints != Connection{}.endpoints) {
-    add("--endpoints", fmt::format("{}", fmt::join(connection.endpoints, ",")));
+    add("--endpoints", fmt::format("{}{}", connection.allow_cleartext_token ? "http://" : "",
+                                   fmt::join(connection.endpoints, ",")));
   }
   add("--namespace", connection.name_space);
   add("--token-file", connection.token_file);
@@ -99,13 +102,17 @@ Result<client::ClientOptions> OptionsOf(const Connection& connection) {
                                 .tls_ca_file = connection.ca,
                                 .tls_cert_file = connection.cert,
                                 .tls_key_file = connection.key,
-                                .metrics = {}};
+                                .metrics = {},
+                                .allow_cleartext_token = connection.allow_cleartext_token};
   if (!connection.token_file.empty()) {
     auto token = ReadTokenFile(connection.token_file);
     if (!token.ok()) {
       return token.error();
     }
     options.token = *token;
+    if (!options.tls && !options.allow_cleartext_token) {
+      HF_RETURN_IF_ERROR(CheckCleartextSecret(options.endpoints, "endpoints"));
+    }
   }
   if (connection.timeout.has_value()) {
     options.timeout = *connection.timeout;

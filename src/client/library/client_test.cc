@@ -483,6 +483,28 @@ TEST_F(ClientTest, ErrorsSayFieldAndLimit) {
   EXPECT_EQ(Connect(with_token)->GetStatus()->role, "leader");
 }
 
+TEST_F(ClientTest, ATokenLeavesTheMachineWithoutTlsOnlyOnRequest) {
+  admin.status = [](grpc::ServerContext& context, const auto&, auto&) {
+    return context.client_metadata().contains("authorization")
+               ? grpc::Status::OK
+               : ProblemStatus(grpc::StatusCode::UNAUTHENTICATED, v1::Problem::UNAUTHENTICATED);
+  };
+  Serve();
+  // This is no loopback address, but it reaches the same server.
+  ClientOptions options = Quick();
+  options.endpoints = {"0.0.0.0" + endpoint.substr(endpoint.find(':'))};
+  const auto client = Connect(options);
+  client->SetTokenSource([] { return "secret"; });
+  const Error withheld = client->GetStatus().error();
+  EXPECT_EQ(withheld.code, ErrorCode::kUnauthenticated);
+  EXPECT_TRUE(withheld.message.contains("without TLS")) << withheld.message;
+
+  options.token = "secret";
+  EXPECT_EQ(Client::Create(options).error().field, "endpoints");
+  options.endpoints[0].insert(0, "http://");
+  EXPECT_TRUE(Connect(options)->GetStatus().ok());
+}
+
 TEST_F(ClientTest, OverloadIsRetriedAndThenReportedAsNothingDone) {
   locks.acquire = [&](grpc::ServerContext&, const v1::AcquireRequest&, v1::AcquireResponse&) {
     Note(notes, std::string("called"));

@@ -41,12 +41,14 @@ Result<Connection> Connect(const ClientOptions& options) {
   };
   ClientOptions clean = options;
   clean.endpoints.clear();
+  clean.tls = options.tls || !options.tls_ca_file.empty() || !options.tls_cert_file.empty();
   for (const std::string& endpoint : options.endpoints) {
     const auto parsed = ParseEndpoints(endpoint, kDefaultPort, "endpoints");
     if (!parsed.ok()) {
       return parsed.error();
     }
     clean.tls = clean.tls || parsed->https;
+    clean.allow_cleartext_token = clean.allow_cleartext_token || parsed->http;
     clean.endpoints.insert(clean.endpoints.end(), parsed->addresses.begin(),
                            parsed->addresses.end());
   }
@@ -59,6 +61,10 @@ Result<Connection> Connect(const ClientOptions& options) {
   }
   if (!printable(options.token)) {
     return bad("token", "printable ASCII without spaces");
+  }
+  const bool keeps_token_local = !clean.tls && !clean.allow_cleartext_token;
+  if (keeps_token_local && !options.token.empty()) {
+    HF_RETURN_IF_ERROR(CheckCleartextSecret(clean.endpoints, "endpoints"));
   }
   if (options.tls_cert_file.empty() != options.tls_key_file.empty()) {
     return bad("tls_cert_file", "given together with tls_key_file");
@@ -76,7 +82,8 @@ Result<Connection> Connect(const ClientOptions& options) {
                                                       .tls_ca_file = options.tls_ca_file,
                                                       .tls_cert_file = options.tls_cert_file,
                                                       .tls_key_file = options.tls_key_file,
-                                                      .connect_timeout = options.attempt_timeout});
+                                                      .connect_timeout = options.attempt_timeout,
+                                                      .keeps_token_local = keeps_token_local});
   if (!transport.ok()) {
     return transport.error();
   }

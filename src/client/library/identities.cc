@@ -98,6 +98,7 @@ Result<std::unique_ptr<Client>> Client::CreateFromProfile(const std::string& fol
   options.endpoints = profile.endpoints;
   options.tls = options.tls || profile.tls;
   options.tls_ca_file = profile.ca_file;
+  options.allow_cleartext_token = !profile.tls;
   if (profile.token_file.empty()) {
     return Create(options);
   }

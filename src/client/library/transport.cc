@@ -15,6 +15,7 @@
 #include "client/library/channel_pool.h"
 #include "client/library/tls_credentials.h"
 #include "common/base/clock.h"
+#include "common/base/endpoints.h"
 
 namespace holdfast::client {
 namespace {
@@ -292,6 +293,12 @@ class Transport::Impl {
     AttemptId id() const { return id_; }
     bool cancelled() const { return cancelled_; }
     const std::string& token() const { return token_; }
+    // A stream can be redirected to an address that the client's options do not have.
+    Status MaySendToken() const {
+      return owner_.options_.keeps_token_local
+                 ? CheckCleartextSecret({endpoint_name()}, "endpoints")
+                 : Status();
+    }
 
     BootTime expires_at = kNever;  // It is set if the transport times the attempt out itself.
 
@@ -364,7 +371,7 @@ class Transport::Impl {
         context_.set_deadline(
             expires_at == kNever ? deadline_ : After(expires_at - BootNow() + kGrpcDeadlineMargin));
         token_ = owner_.Token();
-        if (!token_.empty()) {
+        if (!token_.empty() && MaySendToken().ok()) {
           context_.AddMetadata("authorization", "Bearer " + token_);
         }
         if (const std::string linger = owner_.Linger(); !linger.empty()) {
@@ -520,9 +527,15 @@ class Transport::Impl {
 
   std::optional<Event> Finish(Outcome outcome) {
     if (outcome.event.has_value() && outcome.event->kind == Event::Kind::kFailure &&
-        outcome.event->failure.grpc_code == grpc::StatusCode::UNAUTHENTICATED &&
-        RenewToken(operations_.at(outcome.event->id)->token())) {
-      outcome.event->failure.has_new_token = true;
+        outcome.event->failure.grpc_code == grpc::StatusCode::UNAUTHENTICATED) {
+      WireFailure& failure = outcome.event->failure;
+      const Operation& operation = *operations_.at(outcome.event->id);
+      if (const Status allowed = operation.MaySendToken(); allowed.ok()) {
+        failure.has_new_token = RenewToken(operation.token());
+      } else {
+        failure.message += "; " + allowed.error().message;
+        failure.details.clear();
+      }
     }
     if (outcome.event.has_value() && operations_.at(outcome.event->id)->cancelled()) {
       outcome.event.reset();

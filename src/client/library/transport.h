@@ -30,6 +30,7 @@ struct TransportOptions {
   std::string tls_cert_file;
   std::string tls_key_file;
   Duration connect_timeout = Seconds(3);
+  bool keeps_token_local = false;  // The token goes only to loopback addresses and Unix sockets.
 };
 
 class Transport {

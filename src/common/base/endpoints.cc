@@ -4,6 +4,8 @@
 #include <array>
 #include <charconv>
 
+#include <arpa/inet.h>
+
 namespace holdfast {
 namespace {
 
@@ -45,6 +47,19 @@ std::string AddressOf(std::string_view text, int default_port) {
   return IsPort(text.substr(colon + 1)) ? std::string(text) : std::string();
 }
 
+bool IsOnThisMachine(std::string_view address) {
+  if (address.starts_with("unix:")) {
+    return true;
+  }
+  for (const std::string_view scheme : {"dns:///", "dns:", "ipv4:", "ipv6:"}) {
+    TakePrefix(address, scheme);
+  }
+  const std::string host(address.substr(0, address.rfind(':')));
+  in_addr parsed{};
+  return host == "localhost" || host == "[::1]" ||
+         (host.starts_with("127.") && inet_pton(AF_INET, host.c_str(), &parsed) == 1);
+}
+
 }  // namespace
 
 Result<Endpoints> ParseEndpoints(std::string_view text, int default_port,
@@ -56,7 +71,7 @@ Result<Endpoints> ParseEndpoints(std::string_view text, int default_port,
     const std::string_view word = text.substr(at, end - at);
     std::string_view rest = word;
     endpoints.https = TakePrefix(rest, "https://") || endpoints.https;
-    TakePrefix(rest, "http://");
+    endpoints.http = TakePrefix(rest, "http://") || endpoints.http;
     TakePrefix(rest, "grpc://");
     while (rest.ends_with('/')) {
       rest.remove_suffix(1);
@@ -70,6 +85,18 @@ Result<Endpoints> ParseEndpoints(std::string_view text, int default_port,
     at = end;
   }
   return endpoints;
+}
+
+Status CheckCleartextSecret(const std::vector<std::string>& addresses, const std::string& field,
+                            const std::string& secret) {
+  const auto remote = std::ranges::find_if_not(addresses, IsOnThisMachine);
+  if (remote == addresses.end()) {
+    return {};
+  }
+  return InvalidArgument(field, "TLS, or an endpoint that begins with http://",
+                         "the " + secret + " would go to " + *remote +
+                             " without TLS: give a CA file or write https://" + *remote +
+                             ", or write http://" + *remote + " to send it unencrypted");
 }
 
 }  // namespace holdfast

@@ -28,6 +28,19 @@ TEST(ParseEndpoints, TakesWhatPeopleWrite) {
   EXPECT_TRUE(ParseEndpoints("https://a:1", 7420, "endpoints")->https);
 }
 
+TEST(ParseEndpoints, ReportsARequestForCleartext) {
+  EXPECT_TRUE(ParseEndpoints("a,http://b", 7420, "endpoints")->http);
+  EXPECT_FALSE(ParseEndpoints("a,grpc://b,https://c", 7420, "endpoints")->http);
+}
+
+TEST(CheckCleartextSecret, AcceptsOnlyThisMachine) {
+  EXPECT_TRUE(
+      CheckCleartextSecret(Of("localhost,127.0.0.2,[::1],unix:/a,dns:///localhost:1"), "").ok());
+  for (const char* list : {"a", "unix:/a,10.0.0.1", "127.0.0.1.example", "[fd00::1]", "dns:a:1"}) {
+    EXPECT_FALSE(CheckCleartextSecret(Of(list), "").ok()) << list;
+  }
+}
+
 TEST(ParseEndpoints, NamesWhatIsNone) {
   for (const char* bad : {"a:", "a:x", "a:0", "a:70000", ":1", "a/b:1", "[::1:1"}) {
     const Result<Endpoints> parsed = ParseEndpoints(bad, 7420, "endpoints");

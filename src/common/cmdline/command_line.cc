@@ -173,6 +173,9 @@ void ApplyProfile(const CLI::App& app, Connection& connection) {
   if (applies_to("--endpoints")) {
     connection.endpoints = profile->endpoints;
   }
+  connection.allow_cleartext_token =
+      !profile->tls && fmt::format("{}", fmt::join(connection.endpoints, ",")) ==
+                           fmt::format("{}", fmt::join(profile->endpoints, ","));
   connection.region = profile->region;
   connection.global_endpoints = profile->global_endpoints;
   if (applies_to("--ca")) {
@@ -193,6 +196,7 @@ void CleanEndpoints(Connection& connection) {
   }
   connection.endpoints = parsed->addresses.empty() ? Connection{}.endpoints : parsed->addresses;
   connection.tls = connection.tls || parsed->https;
+  connection.allow_cleartext_token = connection.allow_cleartext_token || parsed->http;
 }
 
 }  // namespace

@@ -48,6 +48,8 @@ struct Connection {
   // A region's profile names its region, and the global cluster with the nearest machine first.
   std::string region;
   std::vector<std::string> global_endpoints;
+  // An endpoint began with http://, or the endpoints are those of a profile whose TLS is off.
+  bool allow_cleartext_token = false;
 };
 
 // How the program was called.

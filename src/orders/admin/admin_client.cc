@@ -8,6 +8,7 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include "common/base/endpoints.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "orders/api/api.h"
@@ -56,7 +57,14 @@ auth::Caller LocalUser() {
 AdminClient::AdminClient(Remote service) : service_(std::move(service)) {
   std::string& url = service_.address;
   url.erase(url.find_last_not_of("/ ") + 1);
-  url.insert(0, fetch::LooksLikeUrl(url) ? "" : service_.trust.ca.empty() ? "http://" : "https://");
+  if (fetch::LooksLikeUrl(url)) {
+    return;
+  }
+  const bool has_tls = !service_.trust.ca.empty() || !service_.trust.certificate.empty();
+  if (!has_tls && !service_.token_file.empty()) {
+    may_send_ = CheckCleartextSecret({url}, "server");
+  }
+  url.insert(0, has_tls ? "https://" : "http://");
 }
 
 Result<AdminClient> AdminClient::Open(const Config& config, ServiceHost::Purpose purpose) {
@@ -126,6 +134,7 @@ Task<AdminResponse> AdminClient::CallRemote(AdminRequest request) {
 
 Result<fetch::Request> AdminClient::ToRemoteRequest(const AdminRequest& request) const {
   HF_RETURN_IF_ERROR(service_.Check("server"));
+  HF_RETURN_IF_ERROR(may_send_);
   HF_ASSIGN_OR_RETURN(
       fetch::Request remote,
       service_.RequestTo(request.method, service_.address + request.target, request.json));

@@ -45,6 +45,7 @@ class AdminClient {
   AdminResponse FromRemoteResponse(const AdminRequest& request, fetch::Response response) const;
 
   Remote service_;
+  Status may_send_;  // It is an error if a token would leave the machine without TLS, unasked.
   std::unique_ptr<ServiceHost> local_;      // Null if the service is remote.
   std::unique_ptr<EventLoop> remote_loop_;  // Created when it is first needed.
 };

@@ -133,7 +133,8 @@ Result<std::unique_ptr<Peers>> JoinPeers(EventLoop& loop, const Config& config) 
                                               .tls_key_file = remote.trust.key,
                                               .timeout = Seconds(2),
                                               .attempt_timeout = Seconds(1),
-                                              .metrics = nullptr}));
+                                              .metrics = nullptr,
+                                              .allow_cleartext_token = endpoints.http}));
   client->SetTokenSource([remote] {
     const Result<std::string> newer = remote.Token();
     return newer.ok() ? *newer : "";

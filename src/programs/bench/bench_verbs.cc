@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/endpoints.h"
+#include "common/base/status_macros.h"
 #include "common/base/token_file.h"
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
@@ -126,14 +128,24 @@ bench::LocksBenchOptions BenchOf(const Connection& connection, const LocksOption
   return bench;
 }
 
+Result<std::string> ReadBenchToken(const Connection& connection, bool has_tls) {
+  if (connection.token_file.empty()) {
+    return std::string();
+  }
+  if (!has_tls && !connection.allow_cleartext_token) {
+    HF_RETURN_IF_ERROR(CheckCleartextSecret(connection.endpoints, "endpoints"));
+  }
+  return ReadTokenFile(connection.token_file);
+}
+
 int RunLocks(const Invocation& invocation, const LocksOptions& options) {
-  const std::string& token_file = invocation.connection.token_file;
-  const Result<std::string> token = token_file.empty() ? std::string() : ReadTokenFile(token_file);
+  const Connection& connection = invocation.connection;
+  bench::LocksBenchOptions bench = BenchOf(connection, options);
+  const Result<std::string> token = ReadBenchToken(connection, bench.tls.has_value());
   if (!token.ok()) {
     PrintError(invocation.format, token.error());
     return ExitCodeOf(token.error());
   }
-  bench::LocksBenchOptions bench = BenchOf(invocation.connection, options);
   bench.token = *token;
   return Finish(invocation, bench::RunLocksBench(bench), options.json);
 }

@@ -98,16 +98,20 @@ Status IdentityProfile::WriteConnection(const Connection& connection, bool has_t
         StoreFileOnce(folder_ / "global-endpoints",
                       fmt::format("{}\n", fmt::join(connection.global_endpoints, ","))));
   }
+  // A library ignores the profile beside HOLDFAST_ENDPOINTS, so that must say whether to use TLS.
+  std::string scheme = connection.allow_cleartext_token ? "http://" : "";
   if (connection.ca.empty()) {
     const bool has_tls = connection.tls || !connection.cert.empty();
+    scheme = has_tls ? "https://" : scheme;
     HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "tls", std::string(has_tls ? "system\n" : "off\n")));
   } else {
     HF_ASSIGN_OR_RETURN(const std::string authority, ReadTextFile(connection.ca));
     HF_RETURN_IF_ERROR(StoreFileOnce(folder_ / "ca.pem", authority));
   }
-  return has_token ? StoreFileOnce(folder_ / "env", cluster::EnvironmentText(
-                                                        endpoints, folder_, !connection.ca.empty()))
-                   : Status();
+  return has_token
+             ? StoreFileOnce(folder_ / "env", cluster::EnvironmentText(scheme + endpoints, folder_,
+                                                                       !connection.ca.empty()))
+             : Status();
 }
 
 Status IdentityProfile::Commit(const Connection& connection, const std::string& token,

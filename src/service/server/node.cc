@@ -13,7 +13,10 @@
 #include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "common/base/text_file.h"
+#include "common/base/token_file.h"
+#include "common/tls/certificates.h"
 #include "common/tls/tls_context.h"
 #include "service/core/checks.h"
 #include "service/replication/etcd/client.h"
@@ -65,10 +68,11 @@ struct EtcdSettings {
 
 Result<std::string> ReadPassword(const std::string& table, const std::string& path) {
   const Result<std::string> text = ReadTextFile(path);
-  const std::vector<std::string> lines = LinesOf(text.ok() ? *text : "");
+  const std::vector<std::string> lines = TokensOf(text.ok() ? *text : "");
   if (lines.empty()) {
-    return InvalidArgument(table + ".password_file", "a readable file with a password",
-                           text.ok() ? path + " contains no password" : text.error().message);
+    return InvalidArgument(
+        table + ".password_file", "a readable file with a password",
+        text.ok() ? path + " contains no password" + kCommentRule : text.error().message);
   }
   return lines.front();
 }
@@ -93,6 +97,10 @@ Result<etcd::ClientOptions> ClientOptionsOf(const EtcdSettings& settings) {
     return sound.error();
   }
   if (!settings.password_file.empty()) {
+    if (!options.tls && !endpoints->http) {
+      HF_RETURN_IF_ERROR(
+          CheckCleartextSecret(options.endpoints, settings.endpoints_key, "password"));
+    }
     const auto read = std::bind_front(ReadPassword, settings.table, settings.password_file);
     const Result<std::string> password = read();
     if (!password.ok()) {
@@ -162,12 +170,28 @@ std::vector<std::string> PeerNamesOf(const Config& config) {
   return LinesOf(names);
 }
 
+// Without node.peers, the CA alone decides who is a node, so it must not vouch for clients too.
+Status CheckClientsAreNotNodes(const Config& config) {
+  if (config.node_ca.empty() || config.tls_client_ca.empty() || !PeerNamesOf(config).empty()) {
+    return {};
+  }
+  HF_ASSIGN_OR_RETURN(const std::string nodes, ReadTextFile(config.node_ca));
+  HF_ASSIGN_OR_RETURN(const std::string clients, ReadTextFile(config.tls_client_ca));
+  if (tls::AuthoritiesOverlap(nodes, clients)) {
+    return InvalidArgument("node.peers", "the names in the certificates of the nodes",
+                           "node.ca and tls.client_ca share a CA, so a client could act as a node: "
+                           "list the names in the nodes' certificates in node.peers");
+  }
+  return {};
+}
+
 Result<peers::PeerTls> PeerTlsOf(const Config& config) {
   if (const Status sound =
           tls::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
       !sound.ok()) {
     return sound.error();
   }
+  HF_RETURN_IF_ERROR(CheckClientsAreNotNodes(config));
   return peers::PeerTls{{config.node_cert, config.node_key, config.node_ca},
                         PeerNamesOf(config),
                         config.cluster_round_trip > Duration::zero()};
@@ -266,7 +290,8 @@ Status CheckNodeFiles(const Config& config) {
       return region.error();
     }
   }
-  return tls::CheckTlsFiles({config.node_cert, config.node_key, config.node_ca}, "node");
+  HF_RETURN_IF_ERROR(PeerTlsOf(config));
+  return {};
 }
 
 ConfigSource CreateConfigSource(const std::string& path,

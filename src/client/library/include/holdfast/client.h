@@ -66,6 +66,8 @@ struct ClientOptions {
   std::shared_ptr<Metrics> metrics;       // told what happens; null: nobody is
   // Unset: what HOLDFAST_ENDPOINT_ORDER says, and otherwise kRandom.
   std::optional<EndpointOrder> endpoint_order = std::nullopt;
+  // Lets a token go to another machine without TLS, as an endpoint that begins with http:// does.
+  bool allow_cleartext_token = false;
 };
 
 // 32 hexadecimal digits from the CSPRNG.
