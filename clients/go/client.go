@@ -82,6 +82,11 @@ func newClient(config Config, getenv func(string) string, now func() time.Durati
 		return nil, err
 	}
 	useTLS := endpoints.https || config.TLS != nil || config.CAFile != "" || config.CertFile != ""
+	hasToken := config.Token != "" || config.TokenFile != "" || config.TokenFunc != nil
+	tokens.staysLocal = hasToken && !useTLS && !endpoints.http && !config.hasProfileEndpoints
+	if err := tokens.checkDestinations(endpoints.all...); err != nil {
+		return nil, err
+	}
 	ring := newEndpointRing(endpoints, config.EndpointOrder)
 	c := &Client{
 		namespace: config.Namespace,

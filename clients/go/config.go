@@ -28,7 +28,8 @@ type Config struct {
 	// which the other variables override.
 	Profile string
 	// Endpoints lists the servers as HOST:PORT, or names one agent as unix:PATH. The prefix
-	// https:// enables TLS. The default is HOLDFAST_ENDPOINTS, or else 127.0.0.1:7420.
+	// https:// enables TLS. Without TLS, a token goes to another machine only with the prefix
+	// http://. The default is HOLDFAST_ENDPOINTS, or else 127.0.0.1:7420.
 	Endpoints []string
 	// EndpointOrder is the order in which the endpoints are tried. The default is
 	// HOLDFAST_ENDPOINT_ORDER, or else [RandomOrder].
@@ -63,6 +64,9 @@ type Config struct {
 
 	// Hooks reports what the client does, for logs and metrics.
 	Hooks Hooks
+
+	// A profile that leaves TLS off says so, but only for its own endpoints.
+	hasProfileEndpoints bool
 }
 
 // withEnvironment fills in the empty fields from the variables and the profile.

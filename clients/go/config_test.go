@@ -106,7 +106,8 @@ func TestInvalidSettingsNameTheirField(t *testing.T) {
 
 func TestFirstToken(t *testing.T) {
 	equal(t, firstToken("\uFEFF# comment\r\n\r\n \tone \r\ntwo"), "one")
-	equal(t, firstToken("#token\n"), "#token")
+	equal(t, firstToken("####\n#comment\n"), "")
+	equal(t, firstToken("#old\na#b \t# ops\n"), "a#b")
 }
 
 func acceptingToken(token string) func(*exchange) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +20,8 @@ const (
 type tokenSource struct {
 	file     string
 	function func(context.Context) (string, error)
+	// The token must not leave the machine, because it would travel without TLS, unasked.
+	staysLocal bool
 
 	mu     sync.Mutex
 	token  string
@@ -31,6 +34,18 @@ func newTokenSource(config Config) (*tokenSource, *Error) {
 		return source, checkToken(source.token)
 	}
 	return source, source.readFile()
+}
+
+// checkDestinations fails if the token must not be sent to one of the endpoints.
+func (s *tokenSource) checkDestinations(endpoints ...endpoint) *Error {
+	for _, e := range endpoints {
+		if s.staysLocal && !e.isLocal() {
+			return invalidArgument("endpoints", "TLS, or an endpoint that begins with http://",
+				"the token would go to %[1]s without TLS: give a CA file or write https://%[1]s, "+
+					"or write http://%[1]s to send it unencrypted", e)
+		}
+	}
+	return nil
 }
 
 func (s *tokenSource) get(ctx context.Context) (string, *Error) {
@@ -66,7 +81,8 @@ func (s *tokenSource) readFile() *Error {
 	}
 	token := firstToken(string(text))
 	if token == "" {
-		return invalidArgument("token_file", "a file with a token", "%s contains no token", s.file)
+		return invalidArgument("token_file", "a file with a token",
+			"%s contains no token (a line that begins with # is a comment)", s.file)
 	}
 	if err := checkToken(token); err != nil {
 		return err
@@ -75,11 +91,14 @@ func (s *tokenSource) readFile() *Error {
 	return nil
 }
 
-// firstToken returns the first line that is neither blank nor a comment.
+// A comment begins with a # at the start of a line or after a blank.
+var comment = regexp.MustCompile(`(^|[ \t])#.*`)
+
+// firstToken returns the first line that has more than blanks and a comment.
 func firstToken(text string) string {
 	isLineEnd := func(r rune) bool { return r == '\r' || r == '\n' }
 	for _, line := range strings.FieldsFunc(strings.TrimPrefix(text, "\uFEFF"), isLineEnd) {
-		if line = strings.Trim(line, " \t"); line != "" && !strings.HasPrefix(line, "# ") {
+		if line = strings.Trim(comment.ReplaceAllString(line, ""), " \t"); line != "" {
 			return line
 		}
 	}

@@ -34,6 +34,12 @@ func (e endpoint) isSocket() bool {
 	return ok
 }
 
+// isLocal reports whether the endpoint is a socket or a loopback address.
+func (e endpoint) isLocal() bool {
+	host, _, _ := net.SplitHostPort(string(e))
+	return e.isSocket() || host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
 // host returns the value of the Host header, which has no place for the zone of an IPv6 address.
 func (e endpoint) host() string {
 	if e.isSocket() {
@@ -50,6 +56,7 @@ func (e endpoint) host() string {
 type endpointList struct {
 	all      []endpoint
 	https    bool              // An entry asks for TLS.
+	http     bool              // An entry lets the token travel without TLS.
 	portless map[endpoint]bool // These entries have the default port because they name none.
 }
 
@@ -68,6 +75,7 @@ func parseEndpoints(text string) (endpointList, *Error) {
 	for _, word := range words {
 		address, secure := cutPrefix(word, "https://")
 		list.https = list.https || secure
+		list.http = list.http || strings.HasPrefix(word, "http://")
 		address = strings.TrimPrefix(strings.TrimPrefix(address, "http://"), "grpc://")
 		address = strings.TrimRight(address, "/")
 		parsed, ok := parseAddress(address)

@@ -24,7 +24,7 @@ func (c Config) withProfile(folder string) (Config, *Error) {
 		return c, err
 	}
 	if !c.hasEndpoints() {
-		c.Endpoints = []string{p.endpoints}
+		c.Endpoints, c.hasProfileEndpoints = []string{p.endpoints}, true
 	}
 	if c.Token == "" && c.TokenFile == "" && c.TokenFunc == nil {
 		c.TokenFile = p.tokenFile

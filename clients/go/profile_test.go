@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 type texts map[string]string
@@ -51,6 +52,30 @@ func TestProfilePrecedence(t *testing.T) {
 		must(t, err.orNil())
 		shown := fmt.Sprintf("%v token=%s ca=%s %v", got.Endpoints, got.TokenFile, got.CAFile, got.TLS != nil)
 		equal(t, strings.ReplaceAll(shown, full+string(filepath.Separator), ""), c.want)
+	}
+}
+
+func TestTokenLeavesTheMachineWithoutTLSOnlyOnRequest(t *testing.T) {
+	profile := writeProfile(t, texts{"endpoints": "p", "token": "t", "tls": "off"})
+	for _, c := range []struct {
+		endpoints, profile string
+		refused            bool
+	}{
+		{"a:1", "", true},
+		{"unix:/a,a:1", "", true},
+		{"127.0.0.1.example", "", true},
+		{"a:1", profile, true},
+		{"", profile, false},
+		{"localhost,127.0.0.2,[::1],unix:/a", "", false},
+		{"http://a,b", "", false},
+		{"https://a", "", false},
+	} {
+		config := Config{Endpoints: []string{c.endpoints}, Profile: c.profile, Token: "t"}
+		client, err := newClient(config, texts{}.get, func() time.Duration { return 0 })
+		equal(t, err != nil && strings.Contains(err.Message, "without TLS"), c.refused)
+		if !c.refused {
+			must(t, client.Close())
+		}
 	}
 }
 

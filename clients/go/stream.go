@@ -121,6 +121,9 @@ func (s *stream) connect() (err *Error) {
 	timer := time.AfterFunc(attemptTimeout, cancel)
 	defer timer.Stop()
 	s.disconnect = cancel
+	if err = c.tokens.checkDestinations(s.request.endpoint); err != nil {
+		return err
+	}
 	if s.request.token, err = c.tokens.get(ctx); err != nil {
 		return err
 	}

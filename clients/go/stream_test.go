@@ -109,6 +109,16 @@ func TestWatchMovesToAnotherRegion(t *testing.T) {
 	equal(t, far.count("locks/describe"), 0)
 }
 
+func TestWatchDoesNotTakeItsTokenToAnotherMachineWithoutTLS(t *testing.T) {
+	near, far := newMock(t), newMock(t)
+	address := strings.Replace(far.address, "127.0.0.1", "0.0.0.0", 1)
+	near.on("locks/watch", streaming(started(1),
+		`event: problem`+"\n"+`data: {"status": 503, "reason": "UNAVAILABLE", "field": "endpoints", "limit": "`+address+`"}`))
+	_, err := mustWatch(t, near.client(Config{Token: "t"}), "").Next()
+	failsWith(t, err, "INVALID_ARGUMENT")
+	equal(t, far.count("locks/watch"), 0)
+}
+
 func TestSilentWatchReconnects(t *testing.T) {
 	m := newMock(t)
 	m.on("locks/watch", streamingForever(started(1)), streamingForever(started(1), change("a", 2, true)))

@@ -168,7 +168,7 @@ class AsyncApi(TestCase):
         addresses = [(socket.AF_INET, 0, 0, "", ("127.0.0.1", each))
                      for each in (int(self.dead_address().split(":")[1]), port)]
         with mock.patch("socket.getaddrinfo", lambda *_, **__: on_loop(addresses)):
-            async with holdfast.AsyncClient("service.test", token=lambda: on_loop("secret")) as client:
+            async with holdfast.AsyncClient("http://service.test", token=lambda: on_loop("secret")) as client:
                 await client.describe("a")
         self.assertEqual(self.server.received[0].headers["Authorization"], "Bearer secret")
 

@@ -94,7 +94,7 @@ class TokenFiles(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             path = pathlib.Path(folder, "token")
             self.assertRaisesRegex(InvalidArgument, "cannot read", read_token_file, path)
-            path.write_bytes(b"\xef\xbb\xbf# comment\r\n\r\n \t#first \r\nsecond\r\n")
-            self.assertEqual(read_token_file(path), "#first")
+            path.write_bytes(b"\xef\xbb\xbf# comment\r\n\r\n####\r\n \t#old\r\n fir#st\t # ops\r\nsecond\r\n")
+            self.assertEqual(read_token_file(path), "fir#st")
             path.write_bytes(b"# comment\n")
             self.assertRaisesRegex(InvalidArgument, "no token", read_token_file, path)

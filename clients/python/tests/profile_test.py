@@ -52,6 +52,16 @@ class Profiles(TestCase):
             os.environ["HOLDFAST_ENDPOINTS"] = "e"
             self.assertEqual(settings_of(), ("e", None, False))
 
+    def test_a_token_leaves_the_machine_without_tls_only_on_request(self) -> None:
+        profile = self.write_profile(endpoints="p", token="t", tls="off")
+        for endpoints in ("a:1", "unix:/a,a:1", "127.0.0.1.example", "grpc://[fd00::1]"):
+            for options in ({"token": "t"}, {"token": lambda: "t"}, {"profile": profile}):
+                with self.assertRaisesRegex(holdfast.InvalidArgument, "would go to .* without TLS"):
+                    settings_of(endpoints=endpoints, **options)
+        for options in ({"endpoints": "localhost,127.0.0.2,[::1],unix:/a"}, {"endpoints": "http://a,b"},
+                        {"endpoints": "a", "tls": False}, {"profile": profile}):
+            self.assertEqual(settings_of(token="t", **options)[1:], ("t", False))
+
     def test_an_invalid_profile_names_the_cause(self) -> None:
         broken_link = self.write_profile(endpoints="a", tls="off")
         (broken_link / "ca.pem").symlink_to("missing")

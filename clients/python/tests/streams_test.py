@@ -48,6 +48,14 @@ class Streams(TestCase):
         with self.client().watch() as watch:
             self.assertEqual(next(watch).name, "a")
 
+    def test_a_stream_does_not_take_its_token_to_another_machine_without_tls(self):
+        home = self.start_server()
+        moved = problem(503, "UNAVAILABLE", field="endpoints", limit=home.address.replace("127.0.0.1", "0.0.0.0"))
+        self.server.script("locks/watch", events(started(5), ("problem", moved.body, 0)))
+        with self.client(token="t").watch() as watch:
+            self.assertRaisesRegex(holdfast.InvalidArgument, "without TLS", next, watch)
+        self.assertEqual(home.received, [])
+
     def test_errors_that_a_retry_cannot_fix_are_raised(self):
         self.server.script("locks/watch", problem(404, "NOT_FOUND"))
         self.assertRaises(holdfast.NotFound, self.client().watch)

@@ -10,7 +10,7 @@ import {
   tokenFromFunction,
   type TokenSource,
 } from "./credentials.js";
-import { type Endpoint, parseEndpoints } from "./endpoints.js";
+import { checkCleartextToken, type Endpoint, parseEndpoints } from "./endpoints.js";
 import { InvalidArgumentError } from "./errors.js";
 import type { AttemptEvent, ClientOptions, EndpointOrder, StateEvent } from "./options.js";
 import { readProfile } from "./profile.js";
@@ -24,6 +24,8 @@ export interface Config {
   tokens: TokenSource;
   /** Is undefined without TLS. */
   certificates: (() => SecureContext) | undefined;
+  /** There is a token that must not leave the machine, because it would travel without TLS, unasked. */
+  keepsTokenLocal: boolean;
   timeoutMs: number;
   attemptTimeoutMs: number;
   onAttempt: ((event: AttemptEvent) => void) | undefined;
@@ -40,16 +42,25 @@ const CLIENT_OPTIONS = [
 export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): Config {
   checkOptionNames(options, CLIENT_OPTIONS);
   const inherited: Variables = (name) => (env[name] === "" ? undefined : env[name]);
-  const { variable, tls } = applyProfile(options, inherited);
+  const { variable, tls, hasProfileEndpoints } = applyProfile(options, inherited);
   const list = options.endpoints ?? variable("HOLDFAST_ENDPOINTS") ?? "127.0.0.1:7420";
-  const { endpoints, https } = parseEndpoints([list].flat().join(","));
+  const { endpoints, https, http } = parseEndpoints([list].flat().join(","));
+  const tokens = resolveTokens(options, variable);
+  const certificates = resolveTls(tls, https, variable);
+  const hasToken =
+    (options.token ?? options.tokenFile ?? variable("HOLDFAST_TOKEN_FILE")) !== undefined;
+  // A profile that leaves TLS off says so, but only for its own endpoints.
+  const allowsCleartext = http || tls === false || hasProfileEndpoints;
+  const keepsTokenLocal = hasToken && certificates === undefined && !allowsCleartext;
+  if (keepsTokenLocal) endpoints.forEach(checkCleartextToken);
   return {
     endpoints,
     endpointOrder: resolveEndpointOrder(options, variable),
     namespace: options.namespace ?? variable("HOLDFAST_NAMESPACE") ?? "default",
     owner: options.owner ?? `${hostname().slice(0, 100)}:${process.pid}`,
-    tokens: resolveTokens(options, variable),
-    certificates: resolveTls(tls, https, variable),
+    tokens,
+    certificates,
+    keepsTokenLocal,
     timeoutMs: checkDuration("timeoutMs", options.timeoutMs ?? 10_000, 1),
     attemptTimeoutMs: checkDuration("attemptTimeoutMs", options.attemptTimeoutMs ?? 3000, 1),
     onAttempt: isolate(options.onAttempt),
@@ -64,12 +75,12 @@ export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): C
 function applyProfile(
   { profile: option = "", endpoints, tls }: ClientOptions,
   inherited: Variables,
-): { variable: Variables; tls: ClientOptions["tls"] } {
+): { variable: Variables; tls: ClientOptions["tls"]; hasProfileEndpoints: boolean } {
   checkType("profile", option, "string");
   // Other endpoints may belong to another service, which must not get the profile's token.
   const hasEndpoints = (endpoints ?? inherited("HOLDFAST_ENDPOINTS")) !== undefined;
   const folder = option || (hasEndpoints ? undefined : inherited("HOLDFAST_PROFILE"));
-  if (folder === undefined) return { variable: inherited, tls };
+  if (folder === undefined) return { variable: inherited, tls, hasProfileEndpoints: false };
   const profile = readProfile(folder);
   const settings: NodeJS.ProcessEnv = {
     HOLDFAST_ENDPOINTS: profile.endpoints,
@@ -80,6 +91,7 @@ function applyProfile(
     variable: (name) =>
       option !== "" && name in settings ? settings[name] : (inherited(name) ?? settings[name]),
     tls: profile.tls ? (tls ?? true) : tls,
+    hasProfileEndpoints: endpoints === undefined,
   };
 }
 

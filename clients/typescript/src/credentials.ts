@@ -33,15 +33,16 @@ export function readFile(path: string, field: string): string {
   }
 }
 
-/** Returns the first line that is neither blank nor a comment, as the command line does. */
+/** Returns the first token. A comment begins with a # at the start of a line or after a blank. */
 function readToken(path: string): string {
   const token = readFile(path, "tokenFile")
     .replace(/^\uFEFF/, "")
     .split(/[\r\n]/)
-    .map((line) => line.replace(/^[ \t]+|[ \t]+$/g, ""))
-    .find((line) => line !== "" && !line.startsWith("# "));
+    .map((line) => line.replace(/(?:^|[ \t])#.*/s, "").replace(/^[ \t]+|[ \t]+$/g, ""))
+    .find((line) => line !== "");
   if (token === undefined) {
-    throw new InvalidArgumentError("tokenFile", "a file with a token", `${path} contains no token`);
+    const problem = `${path} contains no token (a line that begins with # is a comment)`;
+    throw new InvalidArgumentError("tokenFile", "a file with a token", problem);
   }
   return checkToken(token, "tokenFile");
 }
@@ -106,7 +107,8 @@ export function certificateSource({ caFile, certFile, keyFile }: TlsOptions): ()
   let contents = readAll();
   const parse = (): SecureContext => {
     try {
-      return createSecureContext({ ...contents });
+      // An intermediate CA is then a trust anchor too.
+      return createSecureContext({ ...contents, allowPartialTrustChain: true });
     } catch (cause) {
       const problem = `cannot use the TLS files: ${messageOf(cause)}`;
       throw new InvalidArgumentError("tls", "a certificate and its key", problem, { cause });

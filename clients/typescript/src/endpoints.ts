@@ -1,5 +1,6 @@
 // Parses endpoints, and chooses the one for the next attempt (rules C13 and C34).
 import { randomInt } from "node:crypto";
+import { isIPv4 } from "node:net";
 
 import { InvalidArgumentError, messageOf } from "./errors.js";
 import type { EndpointOrder } from "./options.js";
@@ -25,14 +26,34 @@ const RETURN_DELAY_MAX_MS = 300_000;
 // A client that has followed the leader waits longer, since it may still be busy.
 const RETURN_DELAY_BUSY_MS = 150_000;
 
-/** Parses a list in the syntax of the command line. One `https://` turns on TLS for all. */
-export function parseEndpoints(text: string): { endpoints: Endpoint[]; https: boolean } {
+/** Parses a list in the syntax of the command line. One `https://` or `http://` applies to all. */
+export function parseEndpoints(text: string): {
+  endpoints: Endpoint[];
+  https: boolean;
+  http: boolean;
+} {
   const words = text.split(/[, \t\r\n;]+/).filter((word) => word !== "");
   if (words.length === 0) throw invalidEndpoints("the list of endpoints is empty");
   return {
     endpoints: words.map(parseEndpoint),
     https: words.some((word) => word.startsWith("https://")),
+    http: words.some((word) => word.startsWith("http://")),
   };
+}
+
+/** Throws unless a token that is sent to the endpoint stays on this machine. */
+export function checkCleartextToken(endpoint: Endpoint): void {
+  if ("socketPath" in endpoint) return;
+  const { address, host } = endpoint;
+  if (host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."))) return;
+  const problem =
+    `the token would go to ${address} without TLS: give a CA file or write https://${address}, ` +
+    `or write http://${address} to send it unencrypted`;
+  throw new InvalidArgumentError(
+    "endpoints",
+    "TLS, or an endpoint that begins with http://",
+    problem,
+  );
 }
 
 function parseEndpoint(word: string): Endpoint {

@@ -1,7 +1,12 @@
 // Follows a stream of server-sent events across broken connections and regions (rule C16).
 import { clockMs } from "./clock.js";
 import { parseObject } from "./convert.js";
-import { describeFailure, type Endpoint, parseEndpoints } from "./endpoints.js";
+import {
+  checkCleartextToken,
+  describeFailure,
+  type Endpoint,
+  parseEndpoints,
+} from "./endpoints.js";
 import { HoldfastError, isTransient, UnauthenticatedError, UnavailableError } from "./errors.js";
 import { readProblem } from "./responses.js";
 import { type Rejection, RetryInPlace, toRejection } from "./retries.js";
@@ -155,7 +160,8 @@ class StreamConnection {
   }
 
   async #open(): Promise<StreamResponse> {
-    const { namespace, attemptTimeoutMs } = this.#rpc.config;
+    const { namespace, attemptTimeoutMs, keepsTokenLocal } = this.#rpc.config;
+    if (keepsTokenLocal) checkCleartextToken(this.#endpoint);
     const headers = await this.#rpc.authorize(attemptTimeoutMs, { signals: this.#signals });
     throwIfAborted(this.#signals);
     // URLSearchParams would write a space as "+".

@@ -70,7 +70,10 @@ export interface ClientOptions extends Hooks {
   token?: string | (() => string | Promise<string>) | undefined;
   /** A file with a token, which is read again each second. The default is `HOLDFAST_TOKEN_FILE`. */
   tokenFile?: string | undefined;
-  /** By default, TLS is on if an endpoint has `https://`, or a variable or profile needs it. */
+  /**
+   * By default, TLS is on if an endpoint has `https://`, or a variable or profile needs it. Without
+   * TLS, a token goes to another machine only if this is false, or an endpoint has `http://`.
+   */
   tls?: boolean | TlsOptions | undefined;
   /** The time for a request with all its retries, on top of its wait. The default is 10,000. */
   timeoutMs?: number | undefined;

@@ -59,6 +59,24 @@ test("HOLDFAST_PROFILE is ignored beside other endpoints", (t) => {
   }
 });
 
+test("a token leaves the machine without TLS only on request", (t) => {
+  const profile = writeProfile(t, { endpoints: "p:1", token: "t", tls: "off" });
+  const refusal = { field: "endpoints", message: /would go to .* without TLS/ };
+  for (const endpoints of ["a:1", "unix:/a,a:1", "127.0.0.1.example", "grpc://[fd00::1]"]) {
+    assert.throws(() => settingsOf({ endpoints, token: "t" }), refusal);
+    assert.throws(() => settingsOf({ endpoints, token: () => "t" }), refusal);
+    assert.throws(() => settingsOf({ endpoints, profile }), refusal);
+  }
+  for (const options of [
+    { endpoints: "localhost,127.0.0.2,[::1],unix:/a" },
+    { endpoints: "http://a,b" },
+    { endpoints: "a", tls: false },
+    { profile },
+  ]) {
+    assert.deepEqual(settingsOf({ ...options, token: "t" }).slice(1), ["t", false]);
+  }
+});
+
 test("an invalid profile names the cause", (t) => {
   const brokenLink = writeProfile(t, { endpoints: "a", tls: "off" });
   symlinkSync("missing", join(brokenLink, "ca.pem"));

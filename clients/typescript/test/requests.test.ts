@@ -29,7 +29,11 @@ function tooLate(handler: Handler): Handler {
 }
 
 test("options override the environment, in which an empty variable is unset", () => {
-  const env = { HOLDFAST_ENDPOINTS: "a", HOLDFAST_NAMESPACE: "", HOLDFAST_TOKEN_FILE: "missing" };
+  const env = {
+    HOLDFAST_ENDPOINTS: "http://a",
+    HOLDFAST_NAMESPACE: "",
+    HOLDFAST_TOKEN_FILE: "missing",
+  };
   const config = resolveConfig({ token: "t" }, env);
   assert.deepEqual([config.endpoints[0]?.address, config.namespace], ["a:7420", "default"]);
   assert.equal(config.certificates, undefined);
@@ -64,14 +68,17 @@ test("a signal of null is no signal, as for fetch", async (t) => {
 test("a token file is parsed as by the command line, and read again after a denial", async (t) => {
   const server = await MockServer.start(t);
   const tokenFile = temporaryPath(t, "token");
-  writeFileSync(tokenFile, "\uFEFF# comment\r\n\r\n \t#old \r\nsecond\r\n");
+  writeFileSync(
+    tokenFile,
+    "\uFEFF# comment\r\n\r\n####\r\n \t#gone\r\n ol#d\t # ops\r\nsecond\r\n",
+  );
   server.on("locks/describe", (request) => {
     writeFileSync(tokenFile, "new");
     return problem(401, "UNAUTHENTICATED")(request);
   });
   await assert.rejects(server.client({ tokenFile }).describe("a"), holdfast.UnauthenticatedError);
   const sent = server.requests.map(({ headers }) => headers.authorization);
-  assert.deepEqual(sent, ["Bearer #old", "Bearer new"]);
+  assert.deepEqual(sent, ["Bearer ol#d", "Bearer new"]);
 });
 
 test("a token function that fails or hangs fails the request", async (t) => {

@@ -28,7 +28,7 @@ async function startSlowServer(t: TestContext) {
   const proxy = createServer((socket) => {
     const hello: Buffer[] = [];
     accepted.push({ socket, hello });
-    socket.on("data", (chunk) => hello.push(chunk)).on("error", () => socket.destroy());
+    socket.on("data", (chunk: Buffer) => hello.push(chunk)).on("error", () => socket.destroy());
   });
   const address = await listen(proxy);
   t.after(() => {

@@ -91,6 +91,15 @@ test("a stream moves to the region that an error names", async (t) => {
   assert.deepEqual(await take(local.client().watch(""), 2), ["started", "a"]);
 });
 
+test("a stream does not take its token to another machine without TLS", async (t) => {
+  const [local, home] = [await MockServer.start(t), await MockServer.start(t)];
+  const limit = home.address.replace("127.0.0.1", "0.0.0.0");
+  const moved = { ...PROBLEM, reason: "UNAVAILABLE", field: "endpoints", limit };
+  local.on("locks/watch", sends(started(3), event("problem", moved)));
+  await assert.rejects(take(local.client({ token: "t" }).watch(""), 2), /without TLS/);
+  assert.deepEqual(home.requests, []);
+});
+
 test("a stream fails on a permanent error or an abort, and ends with its client", async (t) => {
   const server = await MockServer.start(t);
   server.on("locks/watch", problem(404, "NOT_FOUND"), sends(started(1)));

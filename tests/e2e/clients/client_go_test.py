@@ -12,6 +12,7 @@ import urllib.parse
 
 from clients import middleware
 from guard import guard_stores
+from lib import certificates
 from lib import harness
 
 ROOT = pathlib.Path(harness.REPOSITORY)
@@ -257,6 +258,13 @@ class Examples(GoTestCase):
         runs = [answer.out for answer in answers if answer.out != "already done"]
         self.assertEqual(len(runs), len(set(runs)), answers)
         self.assertRegex(runs[0], r"^working on \d{4}-\d\d-\d\d$")
+
+    def test_an_intermediate_ca_is_a_trust_anchor(self):
+        certificates.create_hierarchy(pathlib.Path(self.folder))
+        secured = self.server("--set", f"tls.cert={self.path('member.pem')}", "--set",
+                              f"tls.key={self.path('member.key')}", name="secured")
+        answer = self.start(self.examples / "bin/cron", secured, HOLDFAST_CA=self.path("issuing.pem")).wait()
+        self.assertEqual(answer.code, 0, answer)
 
     def test_cron_job_is_repeated_after_an_interrupt_and_a_kill(self):
         for number in (signal.SIGINT, signal.SIGKILL):

@@ -20,6 +20,7 @@ import unittest
 from clients import middleware
 from guard import guard_stores
 from lib import agents
+from lib import certificates
 from lib import harness
 
 PYTHON = "/usr/bin/python3"
@@ -188,6 +189,20 @@ class Features(Case):
                 attempt(lambda: client.lock("a", wait=600, cancel=cancel))
             """, **env)
         self.assertEqual(output.split(), ["UNAVAILABLE", "UNAVAILABLE", "a", "CANCELLED"])
+
+    def test_an_intermediate_ca_is_a_trust_anchor(self):
+        certificates.create_hierarchy(pathlib.Path(self.folder))
+        secured = self.server("--set", f"tls.cert={self.path('member.pem')}", "--set",
+                              f"tls.key={self.path('member.key')}", name="secured")
+        output = self.run_program("""
+            import holdfast
+            print(holdfast.Client(ca="issuing.pem").describe("a").name)
+            try:
+                holdfast.Client(ca="sibling.pem", timeout=0.2).describe("a")
+            except holdfast.Unavailable as error:
+                print(error.code)
+            """, HOLDFAST_ENDPOINTS=secured.address)
+        self.assertEqual(output.split(), ["a", "UNAVAILABLE"])
 
     def test_rate_limits_of_a_namespace_work_at_a_server_and_at_an_agent(self):
         self.service.json("namespace", "create", "shop")

@@ -13,6 +13,7 @@ import unittest
 from clients import middleware
 from guard import guard_stores
 from lib import agents
+from lib import certificates
 from lib import harness
 from lib import node
 
@@ -319,6 +320,17 @@ class Package(TestCase):
                 const { allowed, reason, retryAfterMs } = await take();
                 assert.deepEqual([allowed, reason, retryAfterMs > 3e6], [false, "EMPTY", true]);""",
                         HOLDFAST_ENDPOINTS=endpoint, HOLDFAST_NAMESPACE="jobs")
+
+    def test_an_intermediate_ca_is_a_trust_anchor(self):
+        certificates.create_hierarchy(pathlib.Path(self.folder))
+        server = self.server("--set", f"tls.cert={self.path('member.pem')}", "--set",
+                             f"tls.key={self.path('member.key')}", name="secure")
+        self.script("""
+            const suspicious = new Client({ tls: { caFile: process.env.SIBLING } });
+            await assert.rejects(suspicious.allow("api"), { code: "UNAVAILABLE", message: /certificate/ });
+            assert.equal(await client.withLock("a", ({ token }) => token), 1);""",
+                    HOLDFAST_ENDPOINTS=server.address, HOLDFAST_CA=self.path("issuing.pem"),
+                    SIBLING=self.path("sibling.pem"))
 
     def test_a_replaced_client_certificate_is_used_for_the_next_connection(self):
         for name in "trusted", "other":

@@ -16,7 +16,7 @@ from ._core import Core
 from ._credentials import Path
 from ._cursors import LeaderCursor, WatchCursor
 from ._decorator import F, Name, decorate
-from ._endpoints import EndpointOrder
+from ._endpoints import EndpointOrder, check_cleartext_token
 from ._errors import InvalidArgument, Refused
 from ._handles import Handle, OnLost
 from ._hold import SessionHold
@@ -53,7 +53,8 @@ class BaseClient:
             owner: The name under which others see this client's locks. The default is `HOSTNAME:PID`.
             token: A bearer token, or a function that returns the current one.
             token_file: A file with the token. The default is `HOLDFAST_TOKEN_FILE`.
-            tls: Whether to use TLS. By default, `https://`, `ca` or `cert` turns it on.
+            tls: Whether to use TLS. By default, `https://`, `ca` or `cert` turns it on. Without TLS, a token goes
+                to another machine only if this is false, or an endpoint begins with `http://`.
             ca: A PEM file of trusted certificates. The default is `HOLDFAST_CA`, or else those of the system.
             cert: A PEM file with the client's certificate. The default is `HOLDFAST_CERT`.
             key: A PEM file with the key of that certificate. The default is `HOLDFAST_KEY`.
@@ -65,16 +66,23 @@ class BaseClient:
                 spread over the nodes. With `listed`, or if one is a Unix socket, it keeps their order. The default is
                 `HOLDFAST_ENDPOINT_ORDER`, or else `random`.
         """
-        environment, profile_uses_tls = apply_profile(profile, endpoints is not None, self._read_environment())
-        if tls is None and profile_uses_tls:
+        environment, applied = apply_profile(profile, endpoints is not None, self._read_environment())
+        if tls is None and applied and applied.tls:
             tls = True
-        addresses, https, without_port = select_endpoints(endpoints, environment)
+        addresses, https, http, without_port = select_endpoints(endpoints, environment)
+        tokens = select_tokens(token, token_file, environment)
+        certificates = select_tls(tls, https, ca, cert, key, environment)
+        # A profile that leaves TLS off says so, but only for its own endpoints.
+        allows_cleartext = http or tls is False or (applied is not None and endpoints is None)
+        keeps_token_local = tokens is not None and certificates is None and not allows_cleartext
+        if keeps_token_local:
+            for address in addresses:
+                check_cleartext_token(address)
         self._current_core = self._make_core(Config(
             endpoints=addresses, endpoints_without_port=without_port,
             endpoint_order=select_endpoint_order(endpoint_order, environment),
             namespace=namespace or environment.get("NAMESPACE") or "default", owner=owner,
-            tokens=select_tokens(token, token_file, environment),
-            tls=select_tls(tls, https, ca, cert, key, environment),
+            tokens=tokens, tls=certificates, keeps_token_local=keeps_token_local,
             timeout=to_seconds(timeout, "timeout", allow_zero=False),
             attempt_timeout=to_seconds(attempt_timeout, "attempt_timeout", allow_zero=False),
             on_attempt=on_attempt, on_state_change=on_state_change))

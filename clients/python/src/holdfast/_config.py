@@ -12,7 +12,7 @@ from ._credentials import Path, TlsSource, TokenSource, check_token, read_token_
 from ._endpoints import DEFAULT_PORT, Endpoint, EndpointOrder, Endpoints, parse_endpoints
 from ._errors import InvalidArgument
 from ._hooks import Attempt, StateChange
-from ._profile import read_profile
+from ._profile import Profile, read_profile
 
 
 @dataclass(frozen=True)
@@ -26,6 +26,8 @@ class Config:
     owner: str | None
     tokens: TokenSource | None
     tls: TlsSource | None
+    #: Whether there is a token that must not leave the machine, because it would travel without TLS, unasked.
+    keeps_token_local: bool
     timeout: float
     attempt_timeout: float
     on_attempt: Callable[[Attempt], object] | None
@@ -39,19 +41,19 @@ def read_environment() -> dict[str, str]:
 
 
 def apply_profile(option: Path | None, has_endpoints: bool,
-                  environment: Mapping[str, str]) -> tuple[Mapping[str, str], bool]:
-    """Returns the environment with the settings of the profile, if there is one, and whether that asks for TLS.
+                  environment: Mapping[str, str]) -> tuple[Mapping[str, str], Profile | None]:
+    """Returns the environment with the settings of the profile, if there is one, and that profile.
 
     A profile from the option replaces the variables. One from `HOLDFAST_PROFILE` supplies only those that are unset.
     """
     # Other endpoints may belong to another service, which must not get the token of HOLDFAST_PROFILE.
     folder = option or (None if has_endpoints or "ENDPOINTS" in environment else environment.get("PROFILE"))
     if not folder:
-        return environment, False
+        return environment, None
     profile = read_profile(folder)
     settings = {"ENDPOINTS": profile.endpoints, "TOKEN_FILE": profile.token_file, "CA": profile.ca}
     merged = {**environment, **settings} if option else {**settings, **environment}
-    return {name: value for name, value in merged.items() if value}, profile.tls
+    return {name: value for name, value in merged.items() if value}, profile
 
 
 def select_endpoints(endpoints: str | Sequence[str] | None, environment: Mapping[str, str]) -> Endpoints:

@@ -18,10 +18,13 @@ TOKEN_MAX_AGE = 10.0
 TOKEN_FILE_MAX_BYTES = 1 << 20
 # The length stays below the server's limit for headers, beyond which it closes the connection.
 _TOKEN = re.compile(r"[^\x00-\x1f\x7f\ud800-\udfff]{1,12000}")
+_COMMENT = re.compile(rb"(?:^|[ \t])#.*")
+# This makes an intermediate CA a trust anchor too. Python 3.9 has no name for the flag.
+_VERIFY_X509_PARTIAL_CHAIN = 0x80000
 
 
 def read_token_file(path: Path) -> str:
-    """Returns the first line that is neither blank nor a comment, as the command line does."""
+    """Returns the first token. A comment begins with a # at the start of a line or after a blank."""
     try:
         with open(path, "rb") as file:
             lines = file.read(TOKEN_FILE_MAX_BYTES).removeprefix(b"\xef\xbb\xbf").splitlines()
@@ -29,10 +32,10 @@ def read_token_file(path: Path) -> str:
         raise InvalidArgument(f"cannot read the token file {path}: {error.strerror}", field="token_file",
                               limit="a readable file") from None
     for line in lines:
-        line = line.strip(b" \t")
-        if line and not line.startswith(b"# "):
-            return check_token(line.decode(errors="surrogateescape"), "token_file")
-    raise InvalidArgument(f"{path} contains no token", field="token_file", limit="a file with a token")
+        if token := _COMMENT.sub(b"", line).strip(b" \t"):
+            return check_token(token.decode(errors="surrogateescape"), "token_file")
+    raise InvalidArgument(f"{path} contains no token (a line that begins with # is a comment)", field="token_file",
+                          limit="a file with a token")
 
 
 def check_token(token: str, field: str = "token") -> str:
@@ -109,6 +112,7 @@ class TlsSource:
     def _load(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
+        context.verify_flags |= _VERIFY_X509_PARTIAL_CHAIN
         context.set_alpn_protocols(["http/1.1"])
         try:
             if self._ca:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import math
 import re
 from collections.abc import Sequence
@@ -50,6 +51,8 @@ class Endpoints(NamedTuple):
     addresses: list[Endpoint]
     #: Whether one of them asks for TLS with `https://`.
     https: bool
+    #: Whether one of them begins with `http://`, which lets the token travel without TLS.
+    http: bool
     #: Those that were written without a port.
     without_port: set[Endpoint]
 
@@ -63,7 +66,20 @@ def parse_endpoints(source: str | Sequence[str]) -> Endpoints:
         raise InvalidArgument("the list of endpoints is empty", field="endpoints", limit="HOST:PORT,...")
     return Endpoints(list(dict.fromkeys(map(_parse_endpoint, words))),
                      any(word.startswith("https://") for word in words),
+                     any(word.startswith("http://") for word in words),
                      {_parse_endpoint(word) for word in words if not re.search(r"^unix:|:[0-9]+/*$", word)})
+
+
+def check_cleartext_token(endpoint: Endpoint) -> None:
+    """Raises an error unless a token that is sent to the endpoint stays on this machine."""
+    try:
+        is_local = ipaddress.ip_address(endpoint.host).is_loopback
+    except ValueError:
+        is_local = bool(endpoint.path) or endpoint.host == "localhost"
+    if not is_local:
+        raise InvalidArgument(f"the token would go to {endpoint} without TLS: give a CA file or write "
+                              f"https://{endpoint}, or write http://{endpoint} to send it unencrypted",
+                              field="endpoints", limit="TLS, or an endpoint that begins with http://")
 
 
 def _parse_endpoint(word: str) -> Endpoint:

@@ -13,7 +13,7 @@ from typing import Generic, TypeVar
 from ._cancellation import Cancellation
 from ._core import Core
 from ._cursors import Cursor
-from ._endpoints import Endpoint, parse_endpoints
+from ._endpoints import Endpoint, check_cleartext_token, parse_endpoints
 from ._errors import Cancelled, ClientClosed, HoldfastError, InvalidArgument, Unauthenticated, Unavailable
 from ._hooks import logger
 from ._retry_here import RetryHere
@@ -150,6 +150,8 @@ class Stream(Generic[T]):
         if len(query) > MAX_QUERY_BYTES:
             raise InvalidArgument("the name is too long", field="name", limit="1,024 bytes")
         endpoint = self._home or self._core.transport.failover.current
+        if self._core.transport.config.keeps_token_local:
+            check_cleartext_token(endpoint)
         return _read_events(self._core, endpoint, self._operation, query, self._closed, deadline, retry_here)
 
 
