@@ -461,6 +461,15 @@ TEST_F(ClientTest, ErrorsSayFieldAndLimit) {
     return ProblemStatus(grpc::StatusCode::INVALID_ARGUMENT, v1::Problem::INVALID_ARGUMENT, "ttl",
                          "1 s to 5 min");
   };
+  Serve();
+  const auto acquired = Connect(Quick())->Acquire(Wanted());
+  ASSERT_FALSE(acquired.ok());
+  EXPECT_EQ(acquired.error().code, ErrorCode::kInvalidArgument);
+  EXPECT_EQ(acquired.error().field, "ttl");
+  EXPECT_EQ(acquired.error().limit, "1 s to 5 min");
+}
+
+TEST_F(ClientTest, ATokenLeavesTheMachineWithoutTlsOnlyOnRequest) {
   admin.status = [&](grpc::ServerContext& context, const v1::GetStatusRequest&,
                      v1::GetStatusResponse& answer) {
     const auto found = context.client_metadata().find("authorization");
@@ -471,27 +480,9 @@ TEST_F(ClientTest, ErrorsSayFieldAndLimit) {
     return grpc::Status::OK;
   };
   Serve();
-  const auto client = Connect(Quick());
-  const auto acquired = client->Acquire(Wanted());
-  ASSERT_FALSE(acquired.ok());
-  EXPECT_EQ(acquired.error().code, ErrorCode::kInvalidArgument);
-  EXPECT_EQ(acquired.error().field, "ttl");
-  EXPECT_EQ(acquired.error().limit, "1 s to 5 min");
-  EXPECT_EQ(client->GetStatus().error().code, ErrorCode::kUnauthenticated);
-  ClientOptions with_token = Quick();
-  with_token.token = "secret";
-  EXPECT_EQ(Connect(with_token)->GetStatus()->role, "leader");
-}
-
-TEST_F(ClientTest, ATokenLeavesTheMachineWithoutTlsOnlyOnRequest) {
-  admin.status = [](grpc::ServerContext& context, const auto&, auto&) {
-    return context.client_metadata().contains("authorization")
-               ? grpc::Status::OK
-               : ProblemStatus(grpc::StatusCode::UNAUTHENTICATED, v1::Problem::UNAUTHENTICATED);
-  };
-  Serve();
-  // This is no loopback address, but it reaches the same server.
   ClientOptions options = Quick();
+  EXPECT_EQ(Connect(options)->GetStatus().error().code, ErrorCode::kUnauthenticated);
+  // This is no loopback address, but it reaches the same server.
   options.endpoints = {"0.0.0.0" + endpoint.substr(endpoint.find(':'))};
   const auto client = Connect(options);
   client->SetTokenSource([] { return "secret"; });
@@ -502,7 +493,9 @@ TEST_F(ClientTest, ATokenLeavesTheMachineWithoutTlsOnlyOnRequest) {
   options.token = "secret";
   EXPECT_EQ(Client::Create(options).error().field, "endpoints");
   options.endpoints[0].insert(0, "http://");
-  EXPECT_TRUE(Connect(options)->GetStatus().ok());
+  EXPECT_EQ(Connect(options)->GetStatus()->role, "leader");
+  options.endpoints = {endpoint};
+  EXPECT_EQ(Connect(options)->GetStatus()->role, "leader");
 }
 
 TEST_F(ClientTest, OverloadIsRetriedAndThenReportedAsNothingDone) {
