@@ -1,6 +1,8 @@
 #include "common/auth/identity.h"
 
 #include <algorithm>
+#include <chrono>
+#include <filesystem>
 #include <map>
 #include <set>
 #include <tuple>
@@ -8,10 +10,12 @@
 
 #include "common/auth/token_hash.h"
 #include "common/base/archive.h"
+#include "common/base/errors.h"
 #include "common/base/lock_name.h"
 #include "common/base/names.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
+#include "common/base/token_file.h"
 
 namespace holdfast::auth {
 namespace {
@@ -20,21 +24,43 @@ Error BadIdentity(const Identity& identity, const std::string& limit, const std:
   return InvalidArgument("identity", limit, "identity \"" + identity.name + "\": " + message);
 }
 
-// Reads one token per line, without the blanks that editors and shells leave around it.
-Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std::string& path) {
+// A shell empties a file before its command writes to it, and that must not revoke a token.
+bool HasJustChanged(const std::string& path) {
+  std::error_code error;
+  const auto changed = std::filesystem::last_write_time(path, error);
+  return error ||
+         std::chrono::abs(std::chrono::file_clock::now() - changed) < std::chrono::seconds(2);
+}
+
+// Reads one token per line, without the blanks that editors and shells leave around it. A file
+// whose last token was removed is a `problem`, but not an error, which would keep that token valid.
+Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std::string& path,
+                                            Status& problem) {
   const Result<std::string> text = ReadTextFile(path);
   if (!text.ok()) {
     return BadIdentity(identity, "a token_file that can be read", text.error().message);
   }
   std::vector<std::string> tokens = TokensOf(*text);
   if (tokens.empty()) {
-    return BadIdentity(identity, "a token in token_file", path + " contains no token");
+    Error error =
+        BadIdentity(identity, "a token in token_file", path + " contains no token" + kCommentRule);
+    if (text->empty() && HasJustChanged(path)) {
+      return error;
+    }
+    problem = problem.ok() ? error : problem;
   }
   if (!std::ranges::all_of(tokens, IsToken)) {
     return BadIdentity(
         identity, "16 .. 4096 bytes in token_file",
         path +
             " has a line that is too short or too long to be a token, or has non-ASCII characters");
+  }
+  if (std::ranges::any_of(tokens, LooksLikeComment)) {
+    return BadIdentity(
+        identity, "one token on each line of token_file",
+        path +
+            " has a line with a space, or without a letter or digit; begin a comment "
+            "with #, and give such a token as sha256:HEX");
   }
   return tokens;
 }
@@ -66,10 +92,10 @@ std::vector<Right> WithEscapedPrefixes(std::vector<Right> rights) {
   return rights;
 }
 
-Result<std::vector<TokenHash>> HashesOf(const Identity& identity) {
+Result<std::vector<TokenHash>> HashesOf(const Identity& identity, Status& problem) {
   std::vector<TokenHash> hashes;
   for (const std::string& path : identity.token_file) {
-    const auto tokens = ReadTokens(identity, path);
+    const auto tokens = ReadTokens(identity, path, problem);
     if (!tokens.ok()) {
       return tokens.error();
     }
@@ -88,6 +114,18 @@ Result<std::vector<TokenHash>> HashesOf(const Identity& identity) {
 }
 
 }  // namespace
+
+Error NotAdministratorError(const Caller& caller) {
+  std::string message = caller.principal + " is not an administrator";
+  if (caller.is_other_account) {
+    message +=
+        ": without identities, only root and the server's own account are, and not through a "
+        "proxy; use sudo, or add an [[identity]] to the server's configuration and send its token";
+  } else if (caller.principal == kAnonymous) {
+    message += ": add an [[identity]] to the server's configuration, and send its token";
+  }
+  return PermissionDeniedError(std::move(message));
+}
 
 bool Caller::IsEquivalentTo(const Caller& other) const {
   return principal == other.principal && role == other.role && namespaces == other.namespaces &&
@@ -118,13 +156,13 @@ Result<std::vector<KnownIdentity>> LoadIdentities(const std::vector<Identity>& t
       return BadIdentity(table, "unique names; one identity can have several tokens",
                          "the name is used twice");
     }
-    Result<std::vector<TokenHash>> hashes = HashesOf(table);
+    Result<std::vector<TokenHash>> hashes = HashesOf(table, problem);
     if (!hashes.ok()) {
       problem = problem.ok() ? hashes.error() : problem;
       const auto known = std::ranges::find_if(
           previous, [&](const KnownIdentity& each) { return each.caller.principal == table.name; });
       hashes = known == previous.end() ? std::vector<TokenHash>() : known->tokens;
-    } else if (hashes->empty() && !client_certificates) {
+    } else if (hashes->empty() && table.token_file.empty() && !client_certificates) {
       return BadIdentity(table, "token_sha256 or token_file, or tls.client_ca",
                          "no client can authenticate as it, because it has no token and client "
                          "certificates are not enabled");

@@ -21,10 +21,17 @@ struct Caller {
   std::string authorization = {};  // Only an agent keeps this header, to pass it on.
   // Whether its rights come from the log, or from the absence of its name there.
   bool depends_on_log = false;
+  // Whether it is anonymous on a loopback listener, and not known to be root or the program's own
+  // account. It has the role `user`, and no more than a shop's checkout needs at the order service.
+  bool is_other_account = false;
 
   // Whether both have the same name and the same rights, wherever they come from.
   bool IsEquivalentTo(const Caller& other) const;
 };
+
+// Returns the refusal of something that only an administrator may do. For an anonymous caller, it
+// says how to become one.
+Error NotAdministratorError(const Caller& caller);
 
 template <typename A>
 void Archive(A& a, Caller& caller) {

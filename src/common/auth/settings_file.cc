@@ -91,6 +91,9 @@ Status ReadRights(const toml::node& node, Identity& identity) {
   if (rights == nullptr) {
     return ReadRight(node, identity);
   }
+  if (rights->empty()) {  // It would allow everything, which is not what its author expects.
+    return BadIdentityKey("allow", "a list of at least one entry; omit it to allow all names");
+  }
   for (const toml::node& right : *rights) {
     if (const Status read = ReadRight(right, identity); !read.ok()) {
       return read;

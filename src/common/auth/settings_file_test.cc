@@ -44,6 +44,12 @@ TEST_F(SettingsFileTest, ReadsAFileAsWindowsSavesIt) {
   EXPECT_THAT(settings_, ElementsAre(Pair("tick", "1s")));
 }
 
+TEST_F(SettingsFileTest, AnEmptyListOfRightsDoesNotAllowEverything) {
+  const Status read = Read("[[identity]]\nname = 'till'\nallow = []\n");
+  ASSERT_FALSE(read.ok());
+  EXPECT_THAT(read.error().message, HasSubstr("omit it to allow all names"));
+}
+
 TEST_F(SettingsFileTest, ReadsEveryFieldOfAnIdentity) {
   ASSERT_TRUE(Read(R"([[identity]]
 name = "till"

@@ -1,6 +1,7 @@
 #include "common/auth/token_hash.h"
 
 #include <algorithm>
+#include <cctype>
 
 #include "common/base/hex.h"
 #include "common/base/id.h"
@@ -17,8 +18,14 @@ std::string CreateToken() {
   return ToHex(RandomId()) + ToHex(RandomId());
 }
 
+bool IsCommentOrRuler(std::string_view text) {
+  return text.starts_with('#') ||
+         std::ranges::none_of(text, [](unsigned char c) { return std::isalnum(c) != 0; });
+}
+
 bool IsToken(std::string_view text) {
-  return text.size() >= 16 && text.size() <= 4096 && text.front() != ' ' && text.back() != ' ' &&
+  return !IsCommentOrRuler(text) && text.size() >= 16 && text.size() <= 4096 &&
+         text.front() != ' ' && text.back() != ' ' &&
          std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~'; });
 }
 

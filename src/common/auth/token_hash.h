@@ -14,8 +14,13 @@ std::string CreateToken();
 
 // An HTTP header could carry no other characters, and would lose the blanks.
 inline constexpr const char* kTokenRule =
-    "16 .. 4096 printable ASCII characters, without blanks at the ends";
+    "16 .. 4096 printable ASCII characters with a letter or digit, without blanks at the ends, and "
+    "without # at the start";
 bool IsToken(std::string_view text);
+
+// Returns whether the text is a comment or a ruler. Anybody could guess one, so it is refused even
+// if its hash is stored, as it is once a file with such a line has been imported.
+bool IsCommentOrRuler(std::string_view text);
 
 TokenHash HashOfToken(std::string_view token);
 

@@ -1,11 +1,13 @@
 #include "dynamodb/server/options.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "common/base/log.h"
 #include "common/base/text_file.h"
+#include "common/base/token_file.h"
 #include "common/base/value_text.h"
 #include "common/cmdline/command_line.h"
 #include "common/net/listen.h"
@@ -95,7 +97,13 @@ Status ReadKeys(const Flags& flags, std::vector<AccessKey>& keys) {
     const std::vector<std::string> lines = TokensOf(*file);
     if (lines.empty()) {
       return InvalidArgument("access-keys", "one key a line",
-                             "there is no access key in " + flags.key_file);
+                             "there is no access key in " + flags.key_file + kCommentRule);
+    }
+    if (std::ranges::any_of(lines, LooksLikeComment)) {
+      return InvalidArgument(
+          "access-keys", "one key a line",
+          flags.key_file +
+              " has a line with a space, or without a letter or digit; begin a comment with #");
     }
     texts.insert(texts.end(), lines.begin(), lines.end());
   }

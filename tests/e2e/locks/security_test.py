@@ -157,7 +157,7 @@ class Tokens(Secured):
     def test_a_file_that_cannot_be_used_changes_nothing(self) -> None:
         lines = self.write("lines", token("old"))
         holdfast = self.serve(self.identity("billing", f"token_file = '{lines}'"))
-        for what, break_it in {"missing": lambda: os.remove(lines), "empty": lambda: self.write("lines", "\n"),
+        for what, break_it in {"missing": lambda: os.remove(lines),
                                "short": lambda: self.write("lines", "short\n")}.items():
             with self.subTest(what):
                 seen = len(holdfast.logged())
