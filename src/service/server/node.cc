@@ -64,6 +64,7 @@ struct EtcdSettings {
   const std::string& user;
   const std::string& password_file;
   tls::TlsFiles files;
+  bool insecure = false;
 };
 
 Result<std::string> ReadPassword(const std::string& table, const std::string& path) {
@@ -96,11 +97,12 @@ Result<etcd::ClientOptions> ClientOptionsOf(const EtcdSettings& settings) {
   if (const Status sound = tls::CheckTlsFiles(settings.files, settings.table); !sound.ok()) {
     return sound.error();
   }
-  if (!settings.password_file.empty()) {
-    if (!options.tls && !endpoints->http) {
-      HF_RETURN_IF_ERROR(
-          CheckCleartextSecret(options.endpoints, settings.endpoints_key, "password"));
-    }
+  const bool has_password = !settings.password_file.empty();
+  if (!options.tls && !endpoints->http && (has_password || !settings.insecure)) {
+    HF_RETURN_IF_ERROR(CheckCleartextSecret(options.endpoints, settings.endpoints_key,
+                                            has_password ? "password" : "log with its lease IDs"));
+  }
+  if (has_password) {
     const auto read = std::bind_front(ReadPassword, settings.table, settings.password_file);
     const Result<std::string> password = read();
     if (!password.ok()) {
@@ -122,7 +124,8 @@ Result<etcd::ClientOptions> EtcdOptionsOf(const Config& config) {
                           config.etcd_prefix,
                           config.etcd_user,
                           config.etcd_password_file,
-                          {config.etcd_cert, config.etcd_key, config.etcd_ca}});
+                          {config.etcd_cert, config.etcd_key, config.etcd_ca},
+                          config.insecure});
 }
 
 Status ReadAddresses(const std::string& text, int port, const char* key,
@@ -145,7 +148,8 @@ Result<RegionSetup> RegionSetupOf(const Config& config) {
                        config.global_prefix,
                        config.global_user,
                        config.global_password_file,
-                       {config.global_cert, config.global_key, config.global_ca}});
+                       {config.global_cert, config.global_key, config.global_ca},
+                       config.insecure});
   if (!tier.ok()) {
     return tier.error();
   }

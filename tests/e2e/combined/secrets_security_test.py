@@ -101,6 +101,10 @@ class Cleartext(Case):
         self.addCleanup(orders.Service((*words, "http://" + self.remote), harness.clean_environment(),
                                        self.folder).kill)
 
+    def test_the_log_of_a_node(self):
+        self.assert_refused(self.check_node("--etcd", self.remote), "the log with its lease IDs would go to")
+        self.assertEqual(self.check_node("--etcd", "http://" + self.remote).code, 0)
+
     def test_the_password_of_etcd(self):
         password = "--set=etcd.password_file=" + self.token[1]
         self.assert_refused(self.check_node("--etcd", self.remote, password), "the password would go to")
