@@ -11,7 +11,12 @@
 namespace holdfast::guard {
 namespace {
 
-constexpr Duration kIdleTimeout = Seconds(75);
+// The time to send the head of a request, or to read a response of the guard itself.
+constexpr Duration kClientTimeout = Seconds(75);
+constexpr Duration kIdleCheckInterval = Seconds(1);
+// These estimate the memory of a silent connection, and that of the text of a parsed head.
+constexpr std::size_t kConnectionBytes = std::size_t{4} << 10U;
+constexpr std::size_t kHeadBytes = std::size_t{32} << 10U;
 constexpr Duration kLinger = Seconds(2);
 // If the upstream closes an idle connection just as a write is sent, the outcome is unknown, and
 // the next holder must wait for the full upstream limit. So a connection is reused only well before
@@ -88,6 +93,7 @@ ProxyConnection::ProxyConnection(EventLoop& loop, AdmissionController& controlle
       limiter_(limiter),
       client_(std::move(client)),
       peer_(client_->PeerAddress()),
+      eviction_(limiter.Track(client_->descriptor(), kConnectionBytes)),
       task_(Serve()) {}
 
 ProxyConnection::~ProxyConnection() {
@@ -100,7 +106,31 @@ bool ProxyConnection::IsWaitingForHead() const {
   return !request_->has_head() && !client_->in.empty();
 }
 
+void ProxyConnection::LimitIdleTime(BootTime now) {
+  if (!idle_check_at_.has_value()) {
+    return;
+  }
+  if (IsWaitingForHead() || !request_->head.method.empty()) {
+    idle_check_at_.reset();
+    deadline_ = now + kClientTimeout;
+  } else if (now >= *idle_check_at_) {
+    idle_check_at_ = now + kIdleCheckInterval;
+    deadline_ = limiter_.NeedsReserve(client_->descriptor()) ? now : deadline_;
+  }
+}
+
+void ProxyConnection::ReportMemory() {
+  if (eviction_ != nullptr) {
+    const auto& fields = request_->head.fields;
+    const std::size_t head_bytes =
+        request_->head.method.empty() ? 0 : kHeadBytes + fields.capacity() * sizeof(fields.front());
+    eviction_->SetBytes(kConnectionBytes + client_->in.capacity() + head_bytes);
+  }
+}
+
 void ProxyConnection::Sweep(BootTime now) {
+  LimitIdleTime(now);
+  ReportMemory();
   // A holder that sends or reads slowly must not block its successor forever.
   if (now < deadline_ &&
       (lock_.empty() || controller_.ContendedSince(lock_) > now - upstream_->limit)) {
@@ -122,12 +152,19 @@ Task<> ProxyConnection::Serve() {
   for (bool keep_open = true; keep_open;) {
     HF_CHECK(lock_.empty(), "the previous write has finished");
     request_ = MessageParser::Create(MessageParser::Type::kRequest);
-    deadline_ = EventLoop::Now() + kIdleTimeout;
+    const bool is_first = eviction_ != nullptr;
+    const BootTime now = EventLoop::Now();
+    idle_check_at_ = is_first ? std::nullopt : std::optional(now + kClientTimeout);
+    deadline_ = now + (is_first ? kClientTimeout : net::kHttpIdleTimeout);
     const HeadResult head = co_await ReadHead(*client_, *request_);
+    idle_check_at_.reset();
     deadline_ = BootTime::max();  // The write sequencer bounds the wait for admission.
     request_->head.keep_alive = request_->head.keep_alive && request_->head.is_http_1_1;
-    if (head == HeadResult::kMissing) {
+    if (head == HeadResult::kMissing || (is_first && eviction_->is_evicted())) {
       co_return Done();
+    }
+    if (head == HeadResult::kComplete) {
+      eviction_.reset();
     }
     if (head == HeadResult::kMalformed || !request_->head.target.starts_with('/') ||
         !request_->Parse(client_->in)) {
@@ -326,7 +363,7 @@ Task<bool> ProxyConnection::Respond(int status, std::string fields, std::string 
   fields += fmt::format("Content-Length: {}\r\n{}", body.size(), EndOfHead(keep_open));
   body = fmt::format("HTTP/1.1 {} {}\r\n{}{}", status, http::ReasonPhrase(status), fields,
                      request_->head.method == "HEAD" ? "" : body);
-  deadline_ = EventLoop::Now() + kIdleTimeout;
+  deadline_ = EventLoop::Now() + kClientTimeout;
   const bool sent = co_await client_->Send(body);
   co_return sent&& keep_open;
 }

@@ -80,6 +80,10 @@ class ProxyConnection {
   // Streams the response to the client. Returns whether the connection can take another request.
   Task<bool> RelayResponse(MessageParser& response);
   void FinishWrite(bool acknowledged);
+  // Shortens the deadline of an idle connection that has begun a request, or whose place is needed.
+  void LimitIdleTime(BootTime now);
+  // Tells the limiter how much memory an evictable connection has.
+  void ReportMemory();
   // Returns whether the client has sent a part of a header field or of the request line.
   bool IsWaitingForHead() const;
 
@@ -89,11 +93,16 @@ class ProxyConnection {
   const net::ConnectionLimiter& limiter_;
   const std::unique_ptr<AsyncSocket> client_;
   const std::string peer_;
+  // The connection is evictable until the head of its first request has arrived.
+  std::unique_ptr<net::EvictionQueue::Entry> eviction_;
   std::unique_ptr<AsyncSocket> upstream_socket_;
   std::unique_ptr<MessageParser> request_;
   std::string lock_;      // This names the lock while a fenced write is running.
   BootTime deadline_{};   // The current wait times out at this time.
   BootTime last_sent_{};  // Bytes were last sent upstream at this time.
+  // While the connection waits for a further request, it next checks at this time whether its place
+  // is needed.
+  std::optional<BootTime> idle_check_at_;
   bool awaits_upstream_ = false;
   bool timed_out_ = false;
   bool request_body_failed_ = false;  // The client's body was malformed or truncated.

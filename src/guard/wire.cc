@@ -103,6 +103,7 @@ class AsioSocket final : public AsyncSocket {
     socket_.set_option(tcp::socket::linger(true, 0), ignored);
     socket_.close(ignored);
   }
+  int descriptor() override { return socket_.native_handle(); }
   std::string PeerAddress() const override {
     AsioError ignored;
     return socket_.remote_endpoint(ignored).address().to_string();

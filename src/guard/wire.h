@@ -31,6 +31,7 @@ class AsyncSocket {
   // Resets the connection. Pending operations fail soon, and unsent data is discarded.
   virtual void Abort() = 0;
   virtual std::string PeerAddress() const = 0;
+  virtual int descriptor() = 0;
 
   // This holds the received bytes that the caller has not consumed yet.
   std::string in;

@@ -162,8 +162,7 @@ void Acceptor::Run() {
 void Acceptor::Accept(const Watched& listener) {
   const net::ConnectionLimiter::Accepted accepted = limiter_.Accept(listener.descriptor.get());
   if (accepted.retry_later) {
-    pollfd stop{stop_.get(), POLLIN, 0};
-    poll(&stop, 1, static_cast<int>(ToMillis(net::kAcceptRetryDelay)));
+    Pause();
   }
   FileDescriptor connection(accepted.descriptor);
   if (!connection.ok()) {
@@ -178,7 +177,14 @@ void Acceptor::Accept(const Watched& listener) {
     deadlines_.emplace(connection.get(), Clock::now() + kShortageTimeout);
   }
   // This is edge-triggered, because the acceptor only peeks and leaves the bytes in the socket.
-  Watch({Watched::Kind::kUndetected, std::move(connection)}, EPOLLIN | EPOLLRDHUP | EPOLLET);
+  Watch({Watched::Kind::kUndetected, std::move(connection), std::nullopt,
+         limiter_.Track(accepted.descriptor, sizeof(Watched))},
+        EPOLLIN | EPOLLRDHUP | EPOLLET);
+}
+
+void Acceptor::Pause() const {
+  pollfd stop{stop_.get(), POLLIN, 0};
+  poll(&stop, 1, static_cast<int>(ToMillis(net::kAcceptRetryDelay)));
 }
 
 void Acceptor::CloseLateConnections() {
@@ -201,7 +207,7 @@ void Acceptor::PeekAtProtocol(int descriptor) {
   const std::optional<Protocol> protocol =
       size > 0 ? DetectProtocol({first.data(), static_cast<std::size_t>(size)}) : std::nullopt;
   pollfd hangup{descriptor, POLLRDHUP, 0};
-  if (protocol.has_value()) {
+  if (protocol.has_value() && !watched_.at(descriptor).eviction->is_evicted()) {
     HandOver(Unwatch(descriptor), *protocol, /*on_socket=*/true);
   } else if (poll(&hangup, 1, 0) != 0) {
     Unwatch(descriptor);
@@ -210,8 +216,17 @@ void Acceptor::PeekAtProtocol(int descriptor) {
   }
 }
 
+// A front cannot leave a connection in the backlog. While descriptors are short, the acceptor
+// pauses for it, so that it has evicted silent connections before it would have to refuse a new
+// one.
 void Acceptor::HandOver(FileDescriptor descriptor, Protocol protocol, bool on_socket) {
+  const int threshold = net::ConnectionLimiter::ShortageThreshold();
+  const bool is_short = descriptor.get() >= threshold;
   on_accepted_(protocol, {descriptor.Release(), ++last_connection_, on_socket});
+  if (is_short && ++handed_over_in_shortage_ > threshold / 16) {
+    handed_over_in_shortage_ = 0;
+    Pause();
+  }
 }
 
 }  // namespace holdfast::agent_daemon

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <thread>
@@ -56,12 +57,15 @@ class Acceptor {
     Kind kind = Kind::kListener;
     FileDescriptor descriptor;
     std::optional<Protocol> protocol = {};
+    std::unique_ptr<net::EvictionQueue::Entry> eviction = nullptr;
   };
 
   void Run();
   void Watch(Watched watched, std::uint32_t events);
   FileDescriptor Unwatch(int descriptor);
   void Accept(const Watched& listener);
+  // Waits for net::kAcceptRetryDelay, or until the acceptor is stopped.
+  void Pause() const;
   void PeekAtProtocol(int descriptor);
   void CloseLateConnections();
   void WatchSocket(FileDescriptor listener);
@@ -81,6 +85,8 @@ class Acceptor {
   std::unordered_map<int, Watched> watched_;
   // When connections are closed unless they have shown their protocol. They hold nothing yet.
   std::unordered_map<int, Clock::time_point> deadlines_;
+  // This many connections were handed over in a shortage of descriptors since the last pause.
+  int handed_over_in_shortage_ = 0;
   engine::ConnectionId last_connection_ = 0;
   std::thread thread_;
 };

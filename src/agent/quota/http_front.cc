@@ -6,13 +6,17 @@
 
 #include <pthread.h>
 
+#include "common/http/problem.h"
+#include "common/http/request_origin.h"
+#include "common/net/listen.h"
+#include "service/front/http/limit_request.h"
+
 namespace holdfast::agent {
 namespace {
 
 constexpr http::ListenerOptions kListenerOptions{.priority = net::Priority::kHigh,
                                                  .evict_idle = false};
 constexpr http::ServerOptions kServerOptions{.max_body_bytes = std::size_t{4} << 10U,
-                                             .idle_timeout = Seconds(60),
                                              .send_timeout = Seconds(10),
                                              .always_linger = true,
                                              .linger_timeout = Seconds(1)};
@@ -46,6 +50,14 @@ HttpFront::~HttpFront() {
 }
 
 void HttpFront::OnRequest(std::shared_ptr<http::Exchange> exchange) {
+  const http::HttpRequest& request = exchange->request();
+  using enum http::SiteRules::Route;
+  if (const auto refusal = http::RefuseOtherSite(
+          request, {.route = http::IsCheckPath(request.path()) ? kForProxies : kApi,
+                    .is_loopback = net::IsLoopback(server_.address()),
+                    .port = server_.port()})) {
+    return exchange->Respond(http::ProblemResponse(refusal->error, refusal->status));
+  }
   const std::uint64_t id = next_id_++;
   OpenRequest& open = open_requests_[id];
   open.exchange = std::move(exchange);

@@ -1,6 +1,8 @@
-// Tests the limits and timeouts of an HTTP/2 connection in virtual time. The end-to-end tests
-// grpc_protocol and http2 cover what the requests mean.
+// Tests the limits and timeouts of an HTTP/2 connection, and those of an unauthenticated connection
+// in either version, in virtual time. The end-to-end tests grpc_protocol and http2 cover what the
+// requests mean.
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -15,6 +17,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::EndsWith;
+using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
@@ -134,6 +137,19 @@ TEST_F(Http2Connection, RefusesStreamsBeyondTheLimit) {
   EXPECT_THAT(Sent(NGHTTP2_RST_STREAM), ElementsAre(BigEndian(NGHTTP2_REFUSED_STREAM)));
 }
 
+// nghttp2 has a lower limit of its own since version 1.71.
+TEST_F(Http2Connection, EveryStreamMayHaveAResponseThatWaitsToBeSent) {
+  constexpr int kRequests = 5100;
+  MemoryServer busy({.max_streams = 10'000});
+  busy.Receive(NGHTTP2_CLIENT_MAGIC + Frame(NGHTTP2_SETTINGS, 0, 0));
+  busy.is_readable = false;
+  for (int i = 0; i < kRequests; ++i) {
+    busy.Receive(Head("/"));
+  }
+  EXPECT_EQ(busy.requests, kRequests);
+  EXPECT_FALSE(busy.has_ended);
+}
+
 TEST_F(Http2Connection, BoundsUnreadResponsesButNotSmallOnes) {
   for (int i = 0; i < 10; ++i) {
     server.Receive(Head("/large"));
@@ -201,7 +217,7 @@ TEST_F(Http2Connection, ADeadlineEndsACallWhoseClientDoesNotRead) {
 
 TEST_F(Http2Connection, WithoutGrpcItIsNotPingedButClosedWhenIdle) {
   server.Receive(Head("/"));
-  for (int seconds = 0; seconds <= 300; ++seconds) {
+  for (int seconds = 0; seconds <= 620; ++seconds) {
     ASSERT_FALSE(server.has_ended);
     server.Pass(Seconds(1));
   }
@@ -231,7 +247,7 @@ TEST_F(Http2Connection, NoRequestRunsThatGoawayDeclaresUnprocessed) {
 }
 
 TEST_F(Http2Connection, NoCallKeepsAReservedConnection) {
-  MemoryServer reserved({}, /*is_reserved=*/true);
+  MemoryServer reserved({}, {.is_reserved = true});
   reserved.Receive(NGHTTP2_CLIENT_MAGIC + Frame(NGHTTP2_SETTINGS, 0, 0) + Head("/t.T/Hold"));
   reserved.Pass(Seconds(10));
   EXPECT_FALSE(reserved.has_ended);
@@ -252,6 +268,120 @@ TEST_F(Http2Connection, ADrainServesTheRequestsThatCrossItsNotice) {
   EXPECT_FALSE(server.has_ended);
   server.Receive(cancel);
   EXPECT_TRUE(server.has_ended);
+}
+
+TEST_F(Http2Connection, ABodyThatIsAnnouncedTooLargeIsRefusedAtOnce) {
+  for (const char* length : {"1000000000000", "99999999999999999999999"}) {
+    server.Receive(Head("/", /*ends=*/false, Literal("content-length", length)));
+  }
+  EXPECT_THAT(Sent(NGHTTP2_DATA), ElementsAre(HasSubstr("413"), HasSubstr("413")));
+}
+
+TEST_F(Http2Connection, ACallEndsIfItsRequestStallsButNotIfItIsSlowOrWaits) {
+  const auto send = [this](const std::string& bytes) {
+    server.Receive(Frame(NGHTTP2_DATA, 0, stream, bytes));
+  };
+  server.Receive(Head("/t.T/Unary", /*ends=*/false));
+  for (const char byte : BigEndian(0, 5)) {
+    server.Pass(Seconds(59));
+    send({byte});
+  }
+  server.Receive(Head("/t.T/Unary", /*ends=*/false));
+  send(BigEndian(0, 4));
+  server.Pass(Seconds(59));
+  EXPECT_EQ(server.observers, 2);
+  server.Pass(Seconds(1));
+  EXPECT_EQ(server.observers, 1);
+  EXPECT_THAT(Sent(NGHTTP2_RST_STREAM), ElementsAre(BigEndian(NGHTTP2_REFUSED_STREAM)));
+}
+
+// Its server requires a login, and unauthenticated connections may have 256 KiB together.
+class Unauthenticated : public Http2Connection {
+ protected:
+  static std::string Post(const std::string& path, std::size_t length = 0) {
+    return "POST " + path + " HTTP/1.1\r\nContent-Length: " + std::to_string(length) + "\r\n\r\n";
+  }
+
+  std::unique_ptr<MemoryServer> Connect(const std::string& bytes) {
+    auto client = std::make_unique<MemoryServer>(
+        http::ServerOptions(),
+        http::Admission{.eviction = queue->Add({}, 0, [this] { ++evictions; }),
+                        .is_crowded = [this] { return is_crowded; }},
+        /*needs_login=*/true);
+    client->Receive(bytes);
+    return client;
+  }
+
+  const std::string hello = NGHTTP2_CLIENT_MAGIC + Frame(NGHTTP2_SETTINGS, 0, 0);
+  const std::shared_ptr<net::EvictionQueue> queue = std::make_shared<net::EvictionQueue>(256 << 10);
+  int evictions = 0;
+  bool is_crowded = false;
+};
+
+TEST_F(Unauthenticated, IsRefusedBeforeItsBody) {
+  const auto http1 = Connect(Post("/", 1));
+  EXPECT_THAT(http1->sent, EndsWith("no credentials"));
+  EXPECT_TRUE(http1->has_ended);
+  const auto http2 = Connect(hello + Head("/", /*ends=*/false));
+  EXPECT_THAT(http2->sent, EndsWith("no credentials"));
+  http2->Receive(Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, stream, "late"));
+  EXPECT_EQ(http2->requests, 1);
+}
+
+TEST_F(Unauthenticated, OnlyValidCredentialsEndEviction) {
+  const auto checker = Connect(Post("/healthz"));
+  const auto signer = Connect(Post("/signed", 1));
+  const auto known = Connect(Post("/login", 1));
+  EXPECT_EQ(signer->sent + known->sent, "");
+  queue->Evict(3, BootTime(Seconds(1)));
+  for (MemoryServer* client : {checker.get(), signer.get(), known.get()}) {
+    client->Receive("!");
+  }
+  EXPECT_TRUE(checker->has_ended);
+  EXPECT_EQ(signer->requests, 0);
+  EXPECT_EQ(known->requests, 1);
+}
+
+TEST_F(Unauthenticated, AHealthCheckerMayStay) {
+  const auto checker = Connect(Post("/healthz"));
+  const auto other = Connect(Post("/"));
+  checker->Pass(Seconds(59));
+  other->Pass(Seconds(11));
+  EXPECT_FALSE(checker->has_ended);
+  EXPECT_TRUE(other->has_ended);
+}
+
+TEST_F(Unauthenticated, EverythingThatItMakesTheServerKeepIsCounted) {
+  const auto repeat = [](int count, const std::function<std::string()>& next) {
+    std::string bytes;
+    while (count-- > 0) {
+      bytes += next();
+    }
+    return bytes;
+  };
+  const std::string checked =
+      hello + Frame(NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0) + Head("/healthz");
+  const std::string held = checked + Head("/t.T/Hold", /*ends=*/false);
+  const std::string data = Frame(NGHTTP2_DATA, 0, stream, std::string(16384, 'x'));
+  for (const std::string& bytes : {held + repeat(20, [&] { return std::string(data); }),
+                                   checked + repeat(100, [this] { return Head("/t.T/Hold"); }),
+                                   checked + Head("/large"), Post("/signed", 300'000) + "x",
+                                   "POST /signed HTTP/1.1\r\nContent-Length: 1\r\n" +
+                                       repeat(4000, [] { return "a:\r\n"; }) + "\r\n"}) {
+    const auto client = Connect(bytes);
+    client->Pass({});
+    EXPECT_TRUE(client->has_ended) << bytes.size();
+  }
+  EXPECT_EQ(evictions, 5);
+}
+
+TEST_F(Unauthenticated, AfterALoginItOutlastsALoadBalancersKeepaliveUnlessItsPlaceIsNeeded) {
+  const auto client = Connect(Post("/login"));
+  client->Pass(Seconds(610));
+  EXPECT_FALSE(client->has_ended);
+  is_crowded = true;
+  client->Pass({});
+  EXPECT_TRUE(client->has_ended);
 }
 
 }  // namespace

@@ -4,20 +4,23 @@
 //
 // A refused connection is closed before the HTTP/2 handshake. A gRPC client takes that for a failed
 // attempt to connect: its calls fail with UNAVAILABLE without being sent, and it backs off.
+//
+// A connection is evictable until its first call, which the server's credentials have admitted.
 #pragma once
 
 #include <chrono>
 #include <limits>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <unordered_map>
 #include <vector>
 
-#include <sys/types.h>
-
 #include "common/base/time.h"
 #include "common/net/connection_limiter.h"
+#include "common/net/socket_reference.h"
 #include "holdfast/result.h"
 
 namespace grpc {
@@ -59,15 +62,20 @@ class GrpcListener {
   void Stop();
 
  private:
-  // gRPC owns the descriptor of a connection and may have closed it, so the device and the inode
-  // tell whether the number still refers to the same socket.
-  struct SocketId {
-    dev_t device = 0;
-    ino_t inode = 0;
+  class CallObserver;
+  class CallObserverFactory;
+
+  // gRPC owns the socket, and closes it without notice.
+  struct Connection {
+    SocketReference socket;
+    std::string peer;  // The client's address, as HOST:PORT without brackets.
+    std::unique_ptr<EvictionQueue::Entry> eviction;
   };
 
   void Run();
   void OnAccepted(int listening_socket, int descriptor);
+  // `peer` is the client's address as a URI of gRPC. Any thread may call this.
+  void OnCall(std::string_view peer);
   // The result may be too high while it is below the limit.
   std::size_t CountConnections();
 
@@ -76,8 +84,9 @@ class GrpcListener {
   std::vector<int> sockets_;
   int stop_event_ = -1;
   std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor> acceptor_;
-  // The connections by descriptor, including some that have closed. Only the thread uses these.
-  std::unordered_map<int, SocketId> accepted_;
+  // The connections by descriptor, including some that have closed.
+  std::unordered_map<int, Connection> accepted_;
+  std::mutex accepted_mutex_;
   std::chrono::steady_clock::time_point next_recount_;
   std::thread thread_;
 };

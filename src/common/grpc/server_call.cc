@@ -90,6 +90,7 @@ std::optional<std::string_view> ServerCall::ReadRequest() {
   } else if (!has_request_ && is_input_over()) {
     Abort({CallStatus::kInternal, "the call has no request message"});
   }
+  stream_->SetAwaitsRequest(!has_request_ && !is_finished());
   if (is_finished()) {
     std::string().swap(decompressed_);
     return std::nullopt;

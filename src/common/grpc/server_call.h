@@ -40,7 +40,8 @@ class ServerCall : public http::ExchangeObserver {
   bool Read(google::protobuf::MessageLite& message);
   // Returns whether the client has closed its side, and all its messages have been read.
   bool is_input_over() const { return stream_->has_input_ended() && stream_->input().empty(); }
-  // These replace Read for a method that takes exactly one message. They succeed only once.
+  // These replace Read for a method that takes exactly one message. They succeed only once. The
+  // call ends if its client sends nothing of that message for the receive timeout.
   std::optional<std::string_view> ReadRequest();
   bool ReadRequest(google::protobuf::MessageLite& message);
 

@@ -18,6 +18,8 @@ namespace {
 constexpr std::size_t kFirstInputBytes = 1024;
 // The input buffer can grow to this much more room than the largest head needs.
 constexpr std::size_t kSpareInputBytes = std::size_t{16} << 10U;
+// This estimates the memory of a connection without its buffers.
+constexpr std::size_t kConnectionBytes = std::size_t{3} << 10U;
 // A client that has connected or got a response within this time is likely to be sending a request.
 constexpr Duration kRecentActivity = Seconds(1);
 // A connection from the reserve has this long to begin its request, and this long in all.
@@ -27,18 +29,17 @@ constexpr Duration kReservationTimeMax = Seconds(10);
 }  // namespace
 
 Connection::Connection(ServerState& server, ListenerState& listener,
-                       std::unique_ptr<Transport> transport, ClientInfo client, bool is_reserved)
+                       std::unique_ptr<Transport> transport, ClientInfo client, Admission admission)
     : server_(server),
       listener_(listener),
       transport_(std::move(transport)),
       client_(std::make_shared<ClientInfo>(std::move(client))),
+      admission_(std::move(admission)),
       phase_began_(server.clock.Now()),
-      is_reserved_(is_reserved),
       input_(kFirstInputBytes) {}
 
 void Connection::Start() {
   server_.connections.insert(shared_from_this());
-  client_->tls = transport_->tls();
   transport_->Handshake(shared_from_this());
 }
 
@@ -46,10 +47,12 @@ void Connection::OnEstablished() {
   if (phase_ != Phase::kOpen) {
     return;
   }
+  client_->tls = transport_->tls();
   // The handshake has its own timeout, because its duration depends on the server's load.
   phase_began_ = server_.clock.Now();
-  if (server_.handler->requires_authentication() &&
-      (client_->tls == nullptr || SSL_get0_peer_certificate(client_->tls) == nullptr)) {
+  if (client_->tls != nullptr && SSL_get0_peer_certificate(client_->tls) != nullptr) {
+    MarkAuthenticated();
+  } else if (server_.handler->requires_authentication()) {
     authenticate_by_ = phase_began_ + server_.options.auth_timeout;
   }
   server_.handler->OnConnection(*client_);
@@ -63,6 +66,7 @@ void Connection::OnEstablished() {
 void Connection::DetectVersion() {
   constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n";
   if (input().starts_with(kPreface)) {
+    is_http2_ = true;
     session_ = std::make_unique<Http2Session>(*this);
   } else if (!kPreface.starts_with(input())) {
     session_ = MakeHttp1Session(*this);
@@ -78,12 +82,16 @@ void Connection::Read() {
     if (std::exchange(needs_more_input_space_, false)) {
       input_.resize(std::min(4 * input_.size(), MaxInputBytes()));
     }
+    ReportMemory();
     transport_->Read(std::span(input_).subspan(input_size_), shared_from_this());
   }
 }
 
 void Connection::OnRead(std::size_t bytes) {
   is_reading_ = false;
+  if (is_evicted()) {
+    return Close();
+  }
   if (phase_ != Phase::kOpen) {
     lingered_bytes_ += bytes;
     return lingered_bytes_ > server_.options.max_linger_bytes ? Close() : Read();
@@ -132,10 +140,63 @@ void Connection::Flush() {
     session_->Flush();
   }
   wants_flush_ = false;
+  ReportMemory();
+}
+
+// Where no authentication is required, HTTP/2 is not charged, because clients may open thousands of
+// gRPC channels long before their first call.
+void Connection::ReportMemory() {
+  if (!is_evictable()) {
+    return;
+  }
+  std::size_t bytes = kConnectionBytes + input_.capacity();
+  if (server_.handler->requires_authentication() || !is_http2_) {
+    bytes += transport_->MemoryBytes() + (session_ != nullptr ? session_->MemoryBytes() : 0);
+  }
+  admission_.eviction->SetBytes(bytes);
+}
+
+// Evictable connections leave the reserve alone, so only now is it known whether this one needs it.
+void Connection::MarkAuthenticated() {
+  authenticate_by_ = BootTime::max();
+  if (is_evictable()) {
+    admission_.is_reserved = listener_.options.keeps_reserve && admission_.is_crowded();
+    admission_.eviction.reset();
+    phase_began_ = server_.clock.Now();
+  }
+}
+
+void Connection::MarkHealthCheck() {
+  authenticate_by_ = BootTime::max();
+  if (is_evictable()) {
+    admission_.eviction->MoveToBack();
+  }
+}
+
+void Connection::RecordHead() {
+  if (is_evictable() && !server_.handler->requires_authentication()) {
+    MarkAuthenticated();
+  }
+}
+
+bool Connection::AdmitBody(const HttpRequest& head) {
+  const CredentialCheck check = server_.handler->requires_authentication()
+                                    ? server_.handler->CheckCredentials(head, *client_)
+                                    : CredentialCheck::kValid;
+  if (check == CredentialCheck::kValid) {
+    MarkAuthenticated();
+  }
+  return check != CredentialCheck::kInvalid;
+}
+
+bool Connection::IsIdleTooLong(Duration idle) const {
+  return has_timeouts() &&
+         (idle > server_.options.idle_timeout ||
+          (idle > net::kShortHttpIdleTimeout && (is_evictable() || admission_.is_crowded())));
 }
 
 Status Connection::AdmitLongRequest() const {
-  if (is_reserved_) {
+  if (admission_.is_reserved) {
     return OverloadedError(
         "this address has too many connections to take another request that waits; retry later");
   }
@@ -144,8 +205,8 @@ Status Connection::AdmitLongRequest() const {
 
 // A connection without timeouts becomes an ordinary one, because its close would release locks.
 void Connection::EndReservation() {
-  is_reserved_ = is_reserved_ && !timeouts_disabled_;
-  if (is_reserved_) {
+  admission_.is_reserved = admission_.is_reserved && !timeouts_disabled_;
+  if (admission_.is_reserved) {
     session_->Drain();
   }
 }
@@ -176,6 +237,9 @@ void Connection::Stop() {
 void Connection::CheckTimeouts(BootTime now) {
   const ServerOptions& options = server_.options;
   const Duration age = now - phase_began_;
+  if (is_evicted()) {
+    return Close();
+  }
   if (phase_ != Phase::kOpen) {
     if (age > options.linger_timeout) {
       Close();
@@ -198,7 +262,7 @@ void Connection::CheckTimeouts(BootTime now) {
     RecordTimeout("a request");
     Close();
   }
-  if (is_reserved_ && !timeouts_disabled_) {
+  if (admission_.is_reserved && !timeouts_disabled_) {
     CheckReservation(age);
   }
 }
@@ -228,6 +292,7 @@ void Connection::Close() {
   const std::shared_ptr<Connection> self = shared_from_this();
   server_.connections.erase(self);
   --listener_.connections;
+  admission_.eviction.reset();
   if (session_ != nullptr) {
     session_->OnClosed();
   }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -43,6 +44,17 @@ struct ListenerState {
   std::atomic<std::size_t> connections = 0;
 };
 
+// What the listener that has accepted a connection gives to it.
+struct Admission {
+  // It is null once the client has authenticated or, if it need not, has sent the head of a
+  // request.
+  std::shared_ptr<net::EvictionQueue::Entry> eviction = nullptr;
+  // Returns whether the listener has no room left but its reserve (net::LimitWithoutReserve).
+  std::function<bool()> is_crowded = [] { return false; };
+  // The connection comes from that reserve (ListenerOptions::keeps_reserve).
+  bool is_reserved = false;
+};
+
 // The state machine of one version of HTTP. The events are those of Transport, and the other
 // methods those of Connection. Once the connection lingers or is closed, only OnClosed is called.
 class Session {
@@ -59,6 +71,8 @@ class Session {
   virtual void Drain() = 0;
   virtual void Stop() {}
   virtual void CheckTimeouts(BootTime now) = 0;
+  // Estimates the memory that counts against the limit for unauthenticated connections.
+  virtual std::size_t MemoryBytes() const = 0;
   // Returns since when the request that is only partly here has been arriving, if there is one.
   virtual std::optional<BootTime> receiving_since() const { return std::nullopt; }
   virtual std::optional<BootTime> idle_since() const { return std::nullopt; }
@@ -69,9 +83,8 @@ std::unique_ptr<Session> MakeHttp1Session(Connection& connection);
 // The caller of each method must hold a shared_ptr to the connection.
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-  // `is_reserved` says that it was admitted from the reserve of its listener (ListenerOptions).
   Connection(ServerState& server, ListenerState& listener, std::unique_ptr<Transport> transport,
-             ClientInfo client, bool is_reserved);
+             ClientInfo client, Admission admission);
 
   // The server calls the following methods.
   void Start();
@@ -94,6 +107,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void OnReadFailed(bool is_end_of_input);
   void OnWritten();
   void OnResumed();
+  // Tells the listener how much memory an evictable connection has.
+  void ReportMemory();
 
   // The session calls the remaining methods. Read does nothing while a read is pending.
   void Read();
@@ -107,10 +122,18 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Counts a timeout. `waiting_for` is, say, "a request".
   void RecordTimeout(const char* waiting_for) { listener_.limiter.RecordTimeout(waiting_for); }
 
-  void MarkAuthenticated() { authenticate_by_ = BootTime::max(); }
+  void MarkAuthenticated();
+  void MarkHealthCheck();
+  bool is_evictable() const { return admission_.eviction != nullptr; }
+  // Reports that the head of a request is complete.
+  void RecordHead();
+  // Returns false if the body of this request must not be read, for lack of valid credentials.
+  bool AdmitBody(const HttpRequest& head);
+  // Returns whether the connection must close after this long without a request.
+  bool IsIdleTooLong(Duration idle) const;
   void DisableTimeouts() { timeouts_disabled_ = true; }
   bool has_timeouts() const { return !timeouts_disabled_ || server_.stopping_since.has_value(); }
-  bool is_reserved() const { return is_reserved_; }
+  bool is_reserved() const { return admission_.is_reserved; }
   // Fails for a connection from the reserve.
   Status AdmitLongRequest() const;
   // Reports that a request has been answered, which is all that a reserved connection is for.
@@ -124,6 +147,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool has_active_session() const { return session_ != nullptr && phase_ == Phase::kOpen; }
   // Creates the session once the input shows its version of HTTP.
   void DetectVersion();
+  bool is_evicted() const { return is_evictable() && admission_.eviction->is_evicted(); }
   void CheckReservation(Duration age);
   std::size_t MaxInputBytes() const;
 
@@ -134,12 +158,13 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const std::unique_ptr<Transport> transport_;
   const std::shared_ptr<ClientInfo> client_;
   std::unique_ptr<Session> session_;
+  Admission admission_;
 
   Phase phase_ = Phase::kOpen;
   BootTime phase_began_;
   BootTime authenticate_by_ = BootTime::max();
   bool timeouts_disabled_ = false;
-  bool is_reserved_;
+  bool is_http2_ = false;
   bool wants_flush_ = false;
 
   // The buffer is small until a read has filled it. Its first `input_size_` bytes are not parsed

@@ -18,8 +18,10 @@ struct ClientInfo {
   ListenerId listener = 0;
   // The client's IP address, without a port. It is empty for a Unix socket.
   std::string address = {};
-  // Whether that is a loopback address, or the connection was adopted.
-  bool is_local = false;
+  // The port to which the client has connected. It is 0 for a Unix socket.
+  int server_port = 0;
+  // Whether root or this program's own account has opened the connection (net::IsOwnAccount).
+  bool is_own_account = false;
   bool is_adopted = false;
   // The TLS session, which has the client's certificate. It is null for plain text, and once the
   // connection is closed.
@@ -66,6 +68,9 @@ class Exchange {
 
   // Records that the client has proved an identity, which lifts the authentication timeout.
   virtual void MarkAuthenticated() = 0;
+  // Records a health check, which lifts that timeout too, so that a load balancer can keep its
+  // connection. The connection stays evictable, and its memory counts as unauthenticated.
+  virtual void MarkHealthCheck() = 0;
   // Lifts the idle, receive and send timeouts of the connection until the server stops.
   virtual void DisableTimeouts() = 0;
   // Fails with kOverloaded if the request uses a connection or a stream that is reserved for short

@@ -27,12 +27,17 @@ class Http1Session final : public Session, public Exchange {
   void Flush() override { Write(); }
   void Drain() override { is_draining_ = true; }
   void CheckTimeouts(BootTime now) override;
+  std::size_t MemoryBytes() const override {
+    return reader_.partial().MemoryBytes() + request_.MemoryBytes() + output_[0].capacity() +
+           output_[1].capacity();
+  }
   std::optional<BootTime> receiving_since() const override { return Since(Phase::kReceiving); }
   std::optional<BootTime> idle_since() const override { return Since(Phase::kIdle); }
 
   HttpRequest& request() override { return request_; }
   const ClientInfo& client() const override { return *connection_.client(); }
   void MarkAuthenticated() override { connection_.MarkAuthenticated(); }
+  void MarkHealthCheck() override { connection_.MarkHealthCheck(); }
   void DisableTimeouts() override { connection_.DisableTimeouts(); }
   Status AdmitLongRequest() override;
   void SetObserver(ExchangeObserver& new_observer) override;
@@ -61,6 +66,8 @@ class Http1Session final : public Session, public Exchange {
 
   // Parses the buffered input, and then dispatches a request, rejects it, or reads on.
   void Parse();
+  // Passes the request of the reader to the handler.
+  void Dispatch();
   void Reject(int status, const Error& error);
 
   // Writes `output_` and then calls OnWritten, possibly before it returns.
@@ -79,6 +86,7 @@ class Http1Session final : public Session, public Exchange {
   bool input_ended_ = false;
   RequestReader reader_;
   HttpRequest request_;
+  bool is_body_admitted_ = false;  // The head of the request in the reader has been checked.
   bool is_head_ = false;
   bool is_draining_ = false;
 
@@ -119,8 +127,6 @@ BootTime Http1Session::Deadline() const {
     return BootTime::max();
   }
   switch (phase_) {
-    case Phase::kIdle:
-      return phase_began_ + options.idle_timeout;
     case Phase::kReceiving:
       return std::min(phase_began_ + options.receive_timeout,
                       server_.stopping_since.has_value()
@@ -128,6 +134,7 @@ BootTime Http1Session::Deadline() const {
                           : BootTime::max());
     case Phase::kSending:
       return phase_began_ + options.send_timeout;
+    case Phase::kIdle:
     case Phase::kServing:
     case Phase::kStreaming:
     case Phase::kClosed:
@@ -137,7 +144,7 @@ BootTime Http1Session::Deadline() const {
 }
 
 void Http1Session::CheckTimeouts(BootTime now) {
-  if (now > Deadline()) {
+  if (phase_ == Phase::kIdle ? connection_.IsIdleTooLong(now - phase_began_) : now > Deadline()) {
     if (phase_ != Phase::kIdle) {
       connection_.RecordTimeout(phase_ == Phase::kSending ? "the client to read" : "a request");
     }
@@ -182,30 +189,22 @@ void Http1Session::Parse() {
   connection_.Consume(parsed);
   switch (reader_.state()) {
     case State::kDone:
-      request_ = reader_.Take(std::move(request_));
-      request_.peer_address = client().address;
-      is_head_ = request_.method == "HEAD";
-      if (is_head_) {
-        request_.method = "GET";
-      }
-      Enter(Phase::kServing);
-      server_.handler->OnRequest({connection_.shared_from_this(), this});
-      // This read notices a client that leaves a long poll. If the next request is already here,
-      // reading waits for the response, so that the client cannot fill the buffer.
-      if (observer_ != nullptr && phase_ == Phase::kServing && connection_.input().empty() &&
-          observer_->IsLongPoll()) {
-        connection_.Read();
-      }
-      return;
+      connection_.RecordHead();
+      return Dispatch();
     case State::kMalformed:
       return Reject(400, reader_.ParseError());
     case State::kHeadTooLarge:
       return Reject(431, reader_.ParseError());
     case State::kBodyTooLarge:
       return Reject(413, reader_.ParseError());
+    case State::kInBody:
+      if (!std::exchange(is_body_admitted_, true) && !connection_.AdmitBody(reader_.partial())) {
+        rejected_ = true;
+        return Dispatch();
+      }
+      break;
     case State::kEmpty:
     case State::kInHead:
-    case State::kInBody:
       break;
   }
   if (connection_.is_input_full()) {
@@ -219,6 +218,24 @@ void Http1Session::Parse() {
     return Write();
   }
   connection_.Read();
+}
+
+void Http1Session::Dispatch() {
+  is_body_admitted_ = false;
+  request_ = reader_.Take(std::move(request_));
+  request_.peer_address = client().address;
+  is_head_ = request_.method == "HEAD";
+  if (is_head_) {
+    request_.method = "GET";
+  }
+  Enter(Phase::kServing);
+  server_.handler->OnRequest({connection_.shared_from_this(), this});
+  // This read notices a client that leaves a long poll. If the next request is already here,
+  // reading waits for the response, so that the client cannot fill the buffer.
+  if (observer_ != nullptr && phase_ == Phase::kServing && connection_.input().empty() &&
+      observer_->IsLongPoll()) {
+    connection_.Read();
+  }
 }
 
 void Http1Session::Reject(int status, const Error& error) {
@@ -275,8 +292,9 @@ void Http1Session::SendPiece(std::string&& piece, bool last) {
 
 void Http1Session::Write() {
   if (connection_.transport().Write(output_[0], output_[1], connection_)) {
-    OnWritten();
+    return OnWritten();
   }
+  connection_.ReportMemory();
 }
 
 void Http1Session::OnWritten() {

@@ -81,6 +81,14 @@ bool Http2Head::IsMalformed() const {
   return has_bad_field_ || (!is_complete && !is_truncated());
 }
 
+bool Http2Head::AnnouncesMoreThan(std::size_t max_bytes) const {
+  const std::string_view text = request_.Field("content-length");
+  std::size_t length = 0;
+  // Digits that cannot be parsed are a number beyond 64 bits.
+  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos &&
+         (!absl::SimpleAtoi({text.data(), text.size()}, &length) || length > max_bytes);
+}
+
 bool Http2Head::MatchesBody() const {
   return std::ranges::all_of(request_.fields, [this](const auto& field) {
     std::size_t length = 0;

@@ -25,6 +25,8 @@ class Http2Head {
   bool IsMalformed() const;
   // Returns whether Content-Length, if there is one, agrees with the request's body.
   bool MatchesBody() const;
+  // Returns whether Content-Length announces a body of more than `max_bytes`.
+  bool AnnouncesMoreThan(std::size_t max_bytes) const;
   bool is_truncated() const { return bytes_ > max_bytes_; }
   // The size of the fields that were kept, as HTTP/2 counts it.
   std::size_t kept_bytes() const { return is_truncated() ? max_bytes_ : bytes_; }

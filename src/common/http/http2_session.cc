@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <absl/container/inlined_vector.h>
+#include <dlfcn.h>
 #include <nghttp2/nghttp2.h>
 
 #include "common/base/check.h"
@@ -25,8 +26,13 @@ constexpr std::size_t kWriteBytes = std::size_t{64} << 10U;
 constexpr std::size_t kKeptOutputBytes = std::size_t{4} << 10U;
 // This holds the fields that every response repeats. A larger table would fill with old dates.
 constexpr std::size_t kResponseTableBytes = 512;
+// These estimate memory beside the bytes of messages, with that of nghttp2 and of the handler.
+constexpr std::size_t kSessionBytes = std::size_t{28} << 10U;
+constexpr std::size_t kStreamBytes = std::size_t{4} << 10U;
+constexpr std::size_t kQueuedFrameBytes = 512;
 // Requests that cross the first GOAWAY of a drain are still accepted for this long.
 constexpr Duration kGoawayNoticeTime = Seconds(1);
+constexpr std::uint32_t kUnlimited = std::numeric_limits<std::uint32_t>::max();
 
 std::string_view TextOf(const std::uint8_t* bytes, std::size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
@@ -43,6 +49,24 @@ bool IsPartOfMessage(const nghttp2_frame& frame) {
 
 bool EndsMessage(const nghttp2_frame& frame) {
   return IsPartOfMessage(frame) && (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+}
+
+// Lifts limits that newer versions of nghttp2 have, because FindViolation decides instead. The
+// library may be newer than the headers that this was built with, so it is asked at run time.
+void LiftNewerLimits(nghttp2_option* option) {
+  // This limit of 1.67 would drop a client that goes on sending on streams that we have refused.
+  static const auto set_glitch_rate =
+      reinterpret_cast<void (*)(nghttp2_option*, std::uint64_t, std::uint64_t)>(
+          dlsym(RTLD_DEFAULT, "nghttp2_option_set_glitch_rate_limit"));
+  // This limit of 1.71 would drop a client with more than 5,000 responses that wait to be sent.
+  static const auto set_queue_size = reinterpret_cast<void (*)(nghttp2_option*, std::size_t)>(
+      dlsym(RTLD_DEFAULT, "nghttp2_option_set_max_outbound_queue_size"));
+  if (set_glitch_rate != nullptr) {
+    set_glitch_rate(option, kUnlimited, kUnlimited);
+  }
+  if (set_queue_size != nullptr) {
+    set_queue_size(option, kUnlimited);
+  }
 }
 
 }  // namespace
@@ -158,12 +182,8 @@ struct Http2Session::Callbacks {
     nghttp2_option_set_max_deflate_dynamic_table_size(option, kResponseTableBytes);
     nghttp2_option_set_no_http_messaging(option, 1);  // Http2Head validates the fields.
     // FrameBudget limits resets. nghttp2's default would drop a client that cancels 1,000 waiters.
-    constexpr std::uint32_t kUnlimited = std::numeric_limits<std::uint32_t>::max();
     nghttp2_option_set_stream_reset_rate_limit(option, kUnlimited, kUnlimited);
-#if NGHTTP2_VERSION_NUM >= 0x014300
-    // This limit would also drop a client that goes on sending on streams that we have refused.
-    nghttp2_option_set_glitch_rate_limit(option, kUnlimited, kUnlimited);
-#endif
+    LiftNewerLimits(option);
     nghttp2_session* session = nullptr;
     HF_CHECK(nghttp2_session_server_new2(&session, callbacks, &self, option) == 0,
              "memory for an HTTP/2 session");
@@ -225,6 +245,13 @@ const char* Http2Session::FindViolation() const {
   const std::size_t unsent_frames = nghttp2_session_get_outbound_queue_size(session_);
   return unsent_frames > budget_.capacity() || buffers_.input > input_max ? "too_much_unread"
                                                                           : nullptr;
+}
+
+// A buffer that has grown may have twice its size.
+std::size_t Http2Session::MemoryBytes() const {
+  const std::size_t frames = has_ended_ ? 0 : nghttp2_session_get_outbound_queue_size(session_);
+  return kSessionBytes + streams_.size() * kStreamBytes + frames * kQueuedFrameBytes +
+         2 * buffers_.input + buffers_.output + output_.capacity();
 }
 
 void Http2Session::OnReadFailed(bool /*is_end_of_input*/) {
@@ -324,10 +351,11 @@ void Http2Session::CheckStreams(BootTime now) {
   next_stream_check_ = BootTime::max();
   std::vector<std::shared_ptr<Http2Stream>> late;
   for (const auto& [id, stream] : streams_) {
-    if (stream->deadline_ <= now) {
+    const BootTime deadline = std::min(stream->deadline_, stream->input_deadline_);
+    if (deadline <= now) {
       late.push_back(stream);
     } else {
-      next_stream_check_ = std::min(next_stream_check_, stream->deadline_);
+      next_stream_check_ = std::min(next_stream_check_, deadline);
     }
   }
   for (const std::shared_ptr<Http2Stream>& stream : late) {
@@ -351,7 +379,7 @@ void Http2Session::CheckTimeouts(BootTime now) {
   } else if (use_ == Use::kExchanges) {
     if (!streams_.empty()) {
       last_active_ = now;
-    } else if (now - last_active_ > options().idle_timeout && connection_.has_timeouts()) {
+    } else if (connection_.IsIdleTooLong(now - last_active_)) {
       connection_.Close();
     }
   } else if (const Keepalive::Action action =

@@ -44,6 +44,7 @@ class Http2Session final : public Session {
   void Drain() override;
   void Stop() override;
   void CheckTimeouts(BootTime now) override;
+  std::size_t MemoryBytes() const override;
 
   // The streams call the remaining methods.
   Connection& connection() const { return connection_; }

@@ -25,6 +25,7 @@ Http2Stream::Http2Stream(Http2Session& session, std::int32_t id)
 void Http2Stream::OnField(std::string_view name, std::string_view value) {
   if (!has_head_) {
     head_.Add(name, value);
+    CountInput();  // The head may never end.
   }
 }
 
@@ -79,6 +80,12 @@ void Http2Stream::RequestInput() {
   }
 }
 
+void Http2Stream::SetAwaitsRequest(bool is_awaited) {
+  input_deadline_ = is_awaited && can_send() && session_->connection().has_timeouts()
+                        ? session_->CheckStreamsAfter(session_->options().receive_timeout)
+                        : BootTime::max();
+}
+
 void Http2Stream::RepeatInputEvent() {
   if (phase_ != Phase::kDetached) {
     has_new_input_ = true;
@@ -118,6 +125,7 @@ void Http2Stream::OfferToHandler() {
   request_.peer_address = client_->address;
   const BootTime receive_by = std::exchange(deadline_, BootTime::max());
   phase_ = Phase::kDuplex;
+  session_->connection().RecordHead();
   is_duplex_ = session_->handler().TakeStream(shared_from_this());
   session_->RecordRequest(is_duplex_);
   if (is_duplex_) {
@@ -133,6 +141,14 @@ void Http2Stream::OfferToHandler() {
   const std::size_t max_bytes = session_->options().max_head_bytes;
   if (head_.is_truncated() || head_.kept_bytes() > max_bytes) {
     Reject(431, HeadTooLargeError(max_bytes));
+  } else if (const std::size_t max_body = session_->options().max_body_bytes;
+             head_.AnnouncesMoreThan(max_body)) {
+    Reject(413, BodyTooLargeError(max_body));
+  } else if (!has_input_ended_ && !session_->connection().AdmitBody(request_)) {
+    request_.is_body_refused = true;
+    std::string().swap(request_.body);
+    Serve();
+    Detach();
   } else if (!has_input_ended_ && Lower(request_.Field("expect")) == "100-continue") {
     const std::array<FieldView, 1> interim = {{{":status", "100"}}};
     session_->SubmitFields(*this, Http2Session::FieldsKind::kInterim, interim);
@@ -148,10 +164,14 @@ void Http2Stream::ReadBody() {
   } else if (!head_.MatchesBody()) {
     Reset(NGHTTP2_PROTOCOL_ERROR);
   } else {
-    phase_ = Phase::kServing;
-    deadline_ = BootTime::max();
-    session_->handler().OnRequest(shared_from_this());
+    Serve();
   }
+}
+
+void Http2Stream::Serve() {
+  phase_ = Phase::kServing;
+  deadline_ = BootTime::max();
+  session_->handler().OnRequest(shared_from_this());
 }
 
 void Http2Stream::Reject(int status, const Error& error) {
@@ -164,6 +184,16 @@ void Http2Stream::MarkAuthenticated() {
   if (session_ != nullptr) {
     session_->connection().MarkAuthenticated();
   }
+}
+
+void Http2Stream::MarkHealthCheck() {
+  if (session_ != nullptr) {
+    session_->connection().MarkHealthCheck();
+  }
+}
+
+bool Http2Stream::is_evictable() const {
+  return session_ != nullptr && session_->connection().is_evictable();
 }
 
 void Http2Stream::DisableTimeouts() {
@@ -320,6 +350,10 @@ BootTime Http2Stream::SetTimeout(Duration timeout) {
 }
 
 void Http2Stream::OnTimeout() {
+  if (input_deadline_ < deadline_) {
+    session_->connection().RecordTimeout("a request");
+    return Reset(NGHTTP2_REFUSED_STREAM);
+  }
   deadline_ = BootTime::max();
   if (phase_ == Phase::kDetached) {
     Reset(has_output_ended_ ? NGHTTP2_NO_ERROR : NGHTTP2_CANCEL);
@@ -348,6 +382,7 @@ void Http2Stream::Reset(std::uint32_t code) {
 }
 
 void Http2Stream::Detach() {
+  input_deadline_ = BootTime::max();
   if (std::exchange(phase_, Phase::kDetached) != Phase::kDetached) {
     SetTimeout(session_->options().linger_timeout);
     session_->Schedule(*this);

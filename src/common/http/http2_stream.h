@@ -29,6 +29,7 @@ class Http2Stream final : public Exchange, public std::enable_shared_from_this<H
   HttpRequest& request() override { return request_; }
   const ClientInfo& client() const override { return *client_; }
   void MarkAuthenticated() override;
+  void MarkHealthCheck() override;
   void DisableTimeouts() override;
   Status AdmitLongRequest() override;
   void SetObserver(ExchangeObserver& new_observer) override;
@@ -40,6 +41,8 @@ class Http2Stream final : public Exchange, public std::enable_shared_from_this<H
 
   // The remaining public methods are for a duplex stream.
   bool is_head_truncated() const { return head_.is_truncated(); }
+  // Returns whether the connection is still evictable, so that its memory is bounded with others.
+  bool is_evictable() const;
   // Returns the unread input. Its bytes stay valid until the observer's current event returns.
   std::string_view input() const { return std::string_view(request_.body).substr(consumed_); }
   bool has_input_ended() const { return has_input_ended_; }
@@ -48,6 +51,9 @@ class Http2Stream final : public Exchange, public std::enable_shared_from_this<H
   void Retain(std::size_t bytes);
   // Lets the client send a window's worth beyond what has arrived.
   void RequestInput();
+  // While `is_awaited` is true, the stream is refused if this is not called again within the
+  // receive timeout. The observer must not have acted on it yet, because the client may retry.
+  void SetAwaitsRequest(bool is_awaited);
   // Leads to OnInput, for an observer that has left input unread.
   void RepeatInputEvent();
   // Leads to OnDeadline, unless the stream closes before. Returns the deadline.
@@ -88,6 +94,7 @@ class Http2Stream final : public Exchange, public std::enable_shared_from_this<H
 
   void OfferToHandler();
   void ReadBody();
+  void Serve();
   void Reject(int status, const Error& error);
   void SendResponse(HttpResponse&& response, Framing framing);
   void Reset(std::uint32_t code);
@@ -102,8 +109,9 @@ class Http2Stream final : public Exchange, public std::enable_shared_from_this<H
   const std::shared_ptr<const ClientInfo> client_;
   ExchangeObserver* observer_ = nullptr;
   Phase phase_ = Phase::kHead;
-  BootTime deadline_ = BootTime::max();  // Its meaning depends on the phase.
-  bool is_scheduled_ = false;            // The session will call Dispatch.
+  BootTime deadline_ = BootTime::max();        // Its meaning depends on the phase.
+  BootTime input_deadline_ = BootTime::max();  // See SetAwaitsRequest.
+  bool is_scheduled_ = false;                  // The session will call Dispatch.
   bool is_duplex_ = false;
   bool is_authenticated_ = false;
 

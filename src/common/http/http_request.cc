@@ -13,6 +13,7 @@
 #include <boost/version.hpp>
 
 #include "common/base/check.h"
+#include "common/base/errors.h"
 #include "common/base/percent_decode.h"
 #include "common/base/text.h"
 #include "common/base/utf8.h"
@@ -34,12 +35,7 @@ PercentDecoded DecodeQueryPart(std::string_view part) {
 // An idle connection must not keep the memory of a large request.
 bool IsWorthKeeping(const HttpRequest& spare) {
   constexpr std::size_t kKeptBytesMax = 4096;
-  std::size_t bytes = spare.method.capacity() + spare.target.capacity() + spare.body.capacity() +
-                      spare.fields.capacity() * sizeof(spare.fields.front());
-  for (const auto& [name, value] : spare.fields) {
-    bytes += name.capacity() + value.capacity();
-  }
-  return bytes <= kKeptBytesMax;
+  return spare.MemoryBytes() <= kKeptBytesMax;
 }
 
 }  // namespace
@@ -85,10 +81,23 @@ Error BodyTooLargeError(std::size_t max_bytes) {
   return InvalidArgument("body", std::to_string(max_bytes) + " bytes", "the body is too long");
 }
 
+Error BodyRefusedError() {
+  return UnavailableError("the credentials were not valid yet when the request began; retry it");
+}
+
 std::string_view HttpRequest::Field(std::string_view name) const {
   const auto found = std::find_if(fields.begin(), fields.end(),
                                   [name](const auto& field) { return field.first == name; });
   return found == fields.end() ? std::string_view() : found->second;
+}
+
+std::size_t HttpRequest::MemoryBytes() const {
+  std::size_t bytes = method.capacity() + target.capacity() + body.capacity() +
+                      fields.capacity() * sizeof(fields.front());
+  for (const auto& [name, value] : fields) {
+    bytes += name.capacity() + value.capacity();
+  }
+  return bytes;
 }
 
 // Fills an HttpRequest directly. Beast's own request_parser stores the fields in a structure that
@@ -146,7 +155,9 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
     on_field_impl(field, name, value, error);
   }
 #endif
-  void on_header_impl(error_code& /*error*/) override {}
+  void on_header_impl(error_code& /*error*/) override {
+    request.fields.resize(field_count_);
+  }
   void on_body_init_impl(const boost::optional<std::uint64_t>& bytes,
                          error_code& /*error*/) override {
     // The length is only the client's claim, so it must not decide how much is allocated.
@@ -164,13 +175,11 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
     request.body.append(part.data(), part.size());
     return part.size();
   }
-  void on_finish_impl(error_code& /*error*/) override {
-    request.fields.resize(field_count_);
-  }
+  void on_finish_impl(error_code& /*error*/) override {}
 
   const std::size_t max_field_bytes_;
   std::size_t field_bytes_ = 0;
-  // Until the request is complete, `request.fields` may have more entries, from an earlier one.
+  // Until the head is complete, `request.fields` may have more entries, from an earlier one.
   std::size_t field_count_ = 0;
 };
 
@@ -206,13 +215,22 @@ std::string_view RequestReader::target() const {
   return parser_->request.target;
 }
 
+const HttpRequest& RequestReader::partial() const {
+  return parser_->request;
+}
+
 bool RequestReader::TakeExpectContinue() {
   return parser_->state == State::kInBody && std::exchange(parser_->expects_continue, false);
 }
 
 HttpRequest RequestReader::Take(HttpRequest&& spare) {
-  HF_CHECK(parser_->state == State::kDone, "the request is complete");
-  parser_->request.keep_alive = parser_->keep_alive();
+  const bool is_complete = parser_->state == State::kDone;
+  HF_CHECK(is_complete || parser_->state == State::kInBody, "the head is complete");
+  parser_->request.keep_alive = is_complete && parser_->keep_alive();
+  parser_->request.is_body_refused = !is_complete;
+  if (!is_complete) {
+    std::string().swap(parser_->request.body);
+  }
   HttpRequest request = std::move(parser_->request);
   parser_ = std::make_unique<Parser>(max_head_bytes_, max_body_bytes_,
                                      IsWorthKeeping(spare) ? std::move(spare) : HttpRequest());

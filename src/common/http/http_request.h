@@ -26,6 +26,8 @@ Result<std::string> QueryToJson(std::string_view target);
 
 Error HeadTooLargeError(std::size_t max_bytes);
 Error BodyTooLargeError(std::size_t max_bytes);
+// This is for a request whose credentials have become valid after its body was refused.
+Error BodyRefusedError();
 
 struct HttpRequest {
   std::string method;
@@ -38,10 +40,15 @@ struct HttpRequest {
   bool keep_alive = true;
   // The IP address of the connection's other end, without a port. It is empty for a Unix socket.
   std::string peer_address = {};
+  // The server has not read the body, because the head has no valid credentials. The handler must
+  // refuse the request, unless it needs neither.
+  bool is_body_refused = false;
 
   // Returns the value of the first field with this lower-case name, or an empty string.
   std::string_view Field(std::string_view name) const;
   std::string_view path() const { return PathOf(target); }
+  // Returns the memory that the request has allocated.
+  std::size_t MemoryBytes() const;
 };
 
 // Parses the requests of one connection from bytes that arrive in pieces of any size.
@@ -74,8 +81,12 @@ class RequestReader {
   // Returns true, once per request, if the client waits for "100 Continue" to send the body.
   bool TakeExpectContinue();
 
-  // Returns the request and starts on the next one. The state must be kDone. The next request is
-  // read into the memory of `spare`, so a caller that passes its previous one saves allocations.
+  // Returns what has been read of the request. From the state kInBody on, its head is complete.
+  const HttpRequest& partial() const;
+
+  // Returns the request and starts on the next one. The state must be kDone, or kInBody to give up
+  // on the body and the connection. The next request is read into the memory of `spare`, so a
+  // caller that passes its previous one saves allocations.
   HttpRequest Take(HttpRequest&& spare = {});
 
   // Tells the client why its request cannot be read. The state must be one after kDone.

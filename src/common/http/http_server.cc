@@ -24,6 +24,7 @@
 #include "common/net/acceptor.h"
 #include "common/net/event_loop.h"
 #include "common/net/listen.h"
+#include "common/net/socket_owner.h"
 
 namespace holdfast::http {
 namespace {
@@ -123,14 +124,15 @@ class HttpServer::Impl {
       return false;
     }
     const std::optional<asio::ip::address> peer = PeerAddressOf(*socket);
-    const bool is_reserved = CountConnection(*this, id, descriptor);
-    StartConnection(MakeTransport(std::move(*socket)),
-                    {.listener = id,
-                     .address = peer.has_value() ? peer->to_string() : "",
-                     .is_local = true,
-                     .is_adopted = true,
-                     .context = std::move(context)},
-                    is_reserved);
+    Admission admission = CountConnection(*this, id, descriptor);
+    error_code ignored;
+    ClientInfo client{.listener = id,
+                      .address = peer.has_value() ? peer->to_string() : "",
+                      .server_port = peer.has_value() ? socket->local_endpoint(ignored).port() : 0,
+                      .is_own_account = net::IsOwnAccount(descriptor),
+                      .is_adopted = true,
+                      .context = std::move(context)};
+    StartConnection(MakeTransport(std::move(*socket)), std::move(client), std::move(admission));
     return true;
   }
 
@@ -197,17 +199,17 @@ class HttpServer::Impl {
   struct Accepted {
     ClientInfo client;
     std::shared_ptr<asio::ssl::context> tls;
-    bool is_reserved = false;
+    Admission admission;
   };
 
   net::ConnectionLimiter::Options LimiterOptions(ListenerId id, const ListenerOptions& options) {
     return {.listener = options.name,
             .priority = options.priority,
             .max_connections = options.max_connections,
+            .max_unauthenticated_bytes = options.max_unauthenticated_bytes,
             .count_open = std::bind_front(&Impl::CountOpen, this, id),
             .close_idle = [this, options] { return options.evict_idle && CloseOldestIdle(); },
             .expects_room = std::bind_front(&Impl::ExpectsRoom, this, id),
-            .is_busy = [this] { return handshakes_.is_full(); },
             .refusal = std::bind_front(&Impl::SerializeRefusal, this, id)};
   }
 
@@ -224,14 +226,17 @@ class HttpServer::Impl {
     return open;
   }
 
-  // Counts a new connection as one of `server`, and returns whether it comes from the reserve.
-  bool CountConnection(Impl& server, ListenerId id, int descriptor) {
+  // Counts a new connection as one of `server`, and makes it evictable.
+  Admission CountConnection(Impl& server, ListenerId id, int descriptor) {
     listeners_[id].last_admitted = clock_.Now();
     const ListenerState& listener = listeners_[id].state;
-    const bool is_reserved =
-        listener.options.keeps_reserve && listener.limiter.NeedsReserve(descriptor);
+    Admission admission{.eviction = listener.limiter.Track(descriptor, 0),
+                        .is_crowded = [&listener, descriptor] {
+                          return listener.limiter.NeedsReserve(descriptor);
+                        }};
     ++server.listeners_[id].state.connections;
-    return is_reserved;
+    admission.is_reserved = listener.options.keeps_reserve && admission.is_crowded();
+    return admission;
   }
 
   // Registers a connection with this server's loop, or refuses it.
@@ -256,34 +261,39 @@ class HttpServer::Impl {
     Impl& server = **std::ranges::min_element(group_, {}, [id](const Impl* each) {
       return each->listeners_[id].state.connections.load();
     });
-    const Accepted accepted{
-        {.listener = id, .address = peer->to_string(), .is_local = peer->is_loopback()},
+    Accepted accepted{
+        {.listener = id,
+         .address = peer->to_string(),
+         .server_port = listeners_[id].port,
+         .is_own_account = peer->is_loopback() && net::IsOwnAccount(socket.native_handle())},
         tls_,
         CountConnection(server, id, socket.native_handle())};
     if (&server == this) {
-      return Serve(std::move(socket), accepted);
+      return Serve(std::move(socket), std::move(accepted));
     }
-    server.loop_.Post([&server, accepted, id, descriptor = socket.release()] {
-      if (std::optional<tcp::socket> own = server.Attach(descriptor, id)) {
-        return server.Serve(std::move(*own), accepted);
-      }
-      --server.listeners_[id].state.connections;
-    });
+    server.loop_.Post(
+        [&server, accepted = std::move(accepted), id, descriptor = socket.release()]() mutable {
+          if (std::optional<tcp::socket> own = server.Attach(descriptor, id)) {
+            return server.Serve(std::move(*own), std::move(accepted));
+          }
+          --server.listeners_[id].state.connections;
+        });
   }
 
-  void Serve(tcp::socket&& socket, const Accepted& accepted) {
+  void Serve(tcp::socket&& socket, Accepted&& accepted) {
     const bool offers_http2 = listeners_[accepted.client.listener].state.options.serves_http2;
     StartConnection(accepted.tls == nullptr ? MakeTransport(std::move(socket))
                                             : MakeTlsTransport(std::move(socket), accepted.tls,
                                                                handshakes_, offers_http2),
-                    accepted.client, accepted.is_reserved);
+                    std::move(accepted.client), std::move(accepted.admission));
   }
 
-  void StartConnection(std::unique_ptr<Transport> transport, ClientInfo client, bool is_reserved) {
+  void StartConnection(std::unique_ptr<Transport> transport, ClientInfo client,
+                       Admission admission) {
     HF_CHECK(state_.handler != nullptr, "connections arrive only after Run has begun");
     ListenerState& listener = listeners_[client.listener].state;
     std::make_shared<Connection>(state_, listener, std::move(transport), std::move(client),
-                                 is_reserved)
+                                 std::move(admission))
         ->Start();
   }
 

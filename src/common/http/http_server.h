@@ -12,6 +12,7 @@
 
 #include <any>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -33,6 +34,13 @@ namespace holdfast::http {
 
 class Http2Stream;
 
+// What the head of a request says about its client.
+enum class CredentialCheck : std::uint8_t {
+  kValid,
+  kNeedsBody,  // The credential is a signature of the body.
+  kInvalid,
+};
+
 // The application behind a server.
 class RequestHandler {
  public:
@@ -53,6 +61,14 @@ class RequestHandler {
 
   // If true, a connection is closed unless MarkAuthenticated is called for it in time.
   virtual bool requires_authentication() const { return false; }
+  // If authentication is required, this is called before the server waits for a body. After
+  // kInvalid, OnRequest follows with HttpRequest::is_body_refused, and must respond at once. It
+  // checks the credentials in any case, because they may change, and a complete request skips this
+  // call.
+  virtual CredentialCheck CheckCredentials(const HttpRequest& /*head*/,
+                                           const ClientInfo& /*client*/) {
+    return CredentialCheck::kNeedsBody;
+  }
   // Returns the response to a request that cannot be read, by default a problem. `status` is 400 if
   // it is malformed, 413 if its body is too large, and 431 if its head is.
   // `target` is empty if the request line could not be read.

@@ -537,47 +537,70 @@ TEST_F(TlsServerTest, AConnectionCanTimeOutWhileItsHandshakeIsComputed) {
   ResumeHandshakes();
 }
 
-TEST_F(TlsServerTest, NewConnectionsWaitInTheBacklogWhileHandshakesAreBehind) {
-  constexpr std::size_t kClients = 400;
-  StartWithTls();
-  Client established = ConnectWithTls();
-  EXPECT_THAT(established.Send(Get("/a")).ReadUntil(">"), EndsWith("</a>"));
-  HoldHandshakes();
-  const std::string hello = ClientHello();
-  std::vector<Client> clients;
-  RunOnServer([&] {
-    for (std::size_t i = 0; i < kClients; ++i) {
-      clients.emplace_back(Connect()).Send(hello);
+// The only thread of its pool is busy until Release.
+class BusyHandshakePool : public ::testing::Test {
+ protected:
+  using Stage = HandshakePool::Stage;
+
+  BusyHandshakePool() {
+    pool_.Run(
+        Stage::kBegun, now, [this] { is_released_.wait(false); }, [](bool /*has_run*/) {});
+  }
+
+  void Add(Stage stage, const std::string& name, std::size_t count = 1) {
+    for (pending_ += count; count > 0; --count) {
+      pool_.Run(
+          stage, now, [] {},
+          [this, name](bool has_run) {
+            (has_run ? ran : dropped).push_back(name);
+            --pending_;
+          });
     }
-  });
-  // The server can accept at least one connection for each of these requests.
-  for (std::size_t i = 0; i < kClients; ++i) {
-    ASSERT_THAT(established.Send(Get("/a")).ReadUntil(">"), EndsWith("</a>"));
   }
-  RunOnServer([this] { EXPECT_LT(server->connections(), 300U); });
-  ResumeHandshakes();
-  // Each client gets the server's hello, or is closed if a slow machine has kept it in the backlog.
-  int served = 0;
-  for (Client& client : clients) {
-    served += client.ReadUntil("\x16").empty() ? 0 : 1;
+
+  // Waits until all jobs are done.
+  void Release() {
+    is_released_ = true;
+    is_released_.notify_all();
+    while (pending_ > 0) {
+      loop_.RunTurn(1);
+    }
   }
-  EXPECT_GE(served, 256);
+
+  // This time is far ahead, so that the clock of the pool's threads finds no job late.
+  BootTime now = BootNow() + Seconds(3600);
+  std::vector<std::string> ran;
+  std::vector<std::string> dropped;
+
+ private:
+  std::size_t pending_ = 0;
+  std::atomic<bool> is_released_ = false;
+  net::EventLoop loop_;
+  HandshakePool pool_{loop_, /*max_threads=*/1};
+};
+
+TEST_F(BusyHandshakePool, DropsLateClientsOnlyWhileManyWait) {
+  Add(Stage::kBegun, "begun");
+  Add(Stage::kNew, "late", HandshakePool::kShortQueue - 1);
+  now += HandshakePool::kWaitMax + Millis(1);
+  Add(Stage::kNew, "new", 3);
+  Release();
+  EXPECT_THAT(dropped, ::testing::ElementsAre("late", "late"));
 }
 
-TEST(HandshakePool, RefusesALateClientOnlyWhileItIsBehind) {
-  net::EventLoop loop;
-  HandshakePool pool(loop);
-  EXPECT_FALSE(pool.IsTooLate(Seconds(5))) << "the process was only paused";
-  int pending = 0;
-  for (; !pool.is_full(); ++pending) {
-    pool.Run([] {}, [&pending] { --pending; });
-  }
-  EXPECT_TRUE(pool.IsTooLate(Seconds(2)));
-  EXPECT_FALSE(pool.IsTooLate(Seconds(1)));
-  while (pending > 0) {
-    loop.RunTurn(1);
-  }
-  EXPECT_FALSE(pool.is_full());
+TEST_F(BusyHandshakePool, BoundsItsQueue) {
+  Add(Stage::kNew, "oldest");
+  Add(Stage::kNew, "burst", HandshakePool::kQueueMax);
+  Release();
+  EXPECT_THAT(dropped, ::testing::ElementsAre("oldest"));
+}
+
+TEST_F(BusyHandshakePool, BegunHandshakesAndThenTheNewestClientGoFirst) {
+  Add(Stage::kNew, "oldest");
+  Add(Stage::kBegun, "begun");
+  Add(Stage::kNew, "newest");
+  Release();
+  EXPECT_THAT(ran, ::testing::ElementsAre("begun", "newest", "oldest"));
 }
 
 TEST_F(HttpServerTest, ADrainTakesNoMoreConnectionsThanItMay) {

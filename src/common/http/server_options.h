@@ -29,6 +29,8 @@ struct ListenerOptions {
   bool serves_http2 = false;
   // If true, it listens as net::ListenOnAll does, and otherwise as net::Listen.
   bool uses_all_addresses = false;
+  // The memory that all connections may have together until they have authenticated.
+  std::size_t max_unauthenticated_bytes = net::kUnauthenticatedBytesMax;
 };
 
 struct ServerOptions {
@@ -38,7 +40,7 @@ struct ServerOptions {
   std::size_t max_streams = 1000;
 
   // The time that a connection may stay open between requests.
-  Duration idle_timeout = Seconds(300);
+  Duration idle_timeout = net::kHttpIdleTimeout;
   // The time for the TLS handshake, and from the first to the last byte of a request.
   Duration receive_timeout = Seconds(60);
   // What is left of that time, at most, once the server is stopping.

@@ -13,7 +13,6 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/ssl/context.hpp>
 #include <boost/asio/write.hpp>
-#include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
 #include <poll.h>
 
@@ -130,14 +129,6 @@ class SocketTransport : public Transport {
     return poll(&state, 1, 0) > 0;
   }
 
-  // Returns how long ago the kernel last received data, even if that was before the accept.
-  Duration TimeSinceInput() {
-    tcp_info state{};
-    socklen_t size = sizeof(state);
-    getsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_INFO, &state, &size);
-    return Millis(state.tcpi_last_data_recv);
-  }
-
  private:
   static std::array<asio::const_buffer, 2> BuffersOf(std::string_view first,
                                                      std::string_view second) {
@@ -155,29 +146,40 @@ class TlsTransport final : public SocketTransport {
  public:
   TlsTransport(tcp::socket&& socket, std::shared_ptr<asio::ssl::context> context,
                HandshakePool& pool, bool offers_http2)
-      : SocketTransport(std::move(socket)), session_(std::move(context)), pool_(pool) {
-    SSL_set_ex_data(session_.connection(), Http2MarkIndex(), offers_http2 ? this : nullptr);
+      : SocketTransport(std::move(socket)),
+        context_(std::move(context)),
+        pool_(pool),
+        offers_http2_(offers_http2) {}
+
+  const ssl_st* tls() override { return session_->connection(); }
+
+  // During the handshake, `unread_` may belong to another thread.
+  std::size_t MemoryBytes() const override {
+    return handshake_bytes_ > 0 ? handshake_bytes_
+                                : net::kTlsSessionBytes + unread_.capacity() + sending_.capacity();
   }
 
-  const ssl_st* tls() override { return session_.connection(); }
-
   void Handshake(Owner owner) override {
-    if (session_.is_established()) {
+    if (session_ != nullptr && session_->is_established()) {
+      handshake_bytes_ = 0;
       return owner->OnEstablished();
     }
+    owner->ReportMemory();
     unread_.resize(kHandshakeReadBytes);
-    ReadSocket(
-        unread_, [this, connection = std::move(owner)](const error_code& error, std::size_t bytes) {
-          if (error || (!std::exchange(has_begun_, true) && !IsWorthHandshake(*connection))) {
-            return connection->Close();
-          }
-          pool_.Run([this, bytes] { unread_.resize(session_.Decrypt(unread_, 0, bytes)); },
-                    [this, connection] { SendFlight(connection); });
-        });
+    ReadSocket(unread_,
+               [this, connection = std::move(owner)](const error_code& error, std::size_t bytes) {
+                 // The client may have given up while it waited in the backlog.
+                 if (error || (session_ == nullptr && HasEvent(POLLRDHUP))) {
+                   return connection->Close();
+                 }
+                 pool_.Run(
+                     stage_, BootNow(), [this, bytes] { ComputeStep(bytes); },
+                     [this, connection](bool has_run) { FinishStep(connection, has_run); });
+               });
   }
 
   void Read(std::span<char> space, Owner owner) override {
-    if (!unread_.empty() || session_.state() != TlsState::kOpen) {
+    if (!unread_.empty() || session_->state() != TlsState::kOpen) {
       return Post([this, space, connection = std::move(owner)] {
         Deliver(std::exchange(unread_, {}), space, connection);
       });
@@ -188,10 +190,10 @@ class TlsTransport final : public SocketTransport {
         return connection->OnReadFailed(false);  // Only close_notify ends the input of TLS.
       }
       thread_local std::string buffer;
-      const std::size_t size = session_.DecryptInto({space.data(), bytes}, buffer, 0);
+      const std::size_t size = session_->DecryptInto({space.data(), bytes}, buffer, 0);
       // Reading produces only alerts, such as the refusal to renegotiate. Its client would wait for
       // that alert until the next response.
-      if (!session_.outgoing().empty()) {
+      if (!session_->outgoing().empty()) {
         return connection->OnReadFailed(false);
       }
       Deliver(std::string_view(buffer).substr(0, size), space, connection);
@@ -204,18 +206,25 @@ class TlsTransport final : public SocketTransport {
   }
 
  private:
-  // The client may have given up while it waited in the backlog, or be about to.
-  bool IsWorthHandshake(Connection& owner) {
-    if (pool_.IsTooLate(TimeSinceInput())) {
-      owner.RecordTimeout("the server to begin its handshake");
-      return false;
+  // This runs on a thread of the pool. A client that is silent or waits has no session yet.
+  void ComputeStep(std::size_t bytes) {
+    if (session_ == nullptr) {
+      session_ = std::make_unique<tls::ServerSession>(std::move(context_));
+      SSL_set_ex_data(session_->connection(), Http2MarkIndex(), offers_http2_ ? this : nullptr);
     }
-    return !HasEvent(POLLRDHUP);
+    unread_.resize(session_->Decrypt(unread_, 0, bytes));
   }
 
-  void SendFlight(const Owner& owner) {
-    sending_ = std::exchange(session_.outgoing(), {});
-    if (!session_.is_established() && session_.state() != TlsState::kHandshake) {
+  void FinishStep(const Owner& owner, bool has_run) {
+    if (!has_run) {
+      owner->RecordTimeout("the server to begin its handshake");
+      return owner->Close();
+    }
+    sending_ = std::exchange(session_->outgoing(), {});
+    // A step without a response has ended in the middle of a message.
+    handshake_bytes_ = sending_.empty() ? net::kTlsPartialMessageBytes : net::kTlsHandshakeBytes;
+    stage_ = sending_.empty() ? stage_ : HandshakePool::Stage::kBegun;
+    if (!session_->is_established() && session_->state() != TlsState::kHandshake) {
       TryWrite(sending_, {});  // The alert tells the client why.
       return owner->Close();
     }
@@ -234,10 +243,10 @@ class TlsTransport final : public SocketTransport {
     std::string(plaintext.substr(size)).swap(unread_);
     if (!plaintext.empty()) {
       owner->OnRead(size);
-    } else if (session_.state() == TlsState::kOpen) {
+    } else if (session_->state() == TlsState::kOpen) {
       Read(space, owner);
     } else {
-      owner->OnReadFailed(session_.state() == TlsState::kClosedByClient);
+      owner->OnReadFailed(session_->state() == TlsState::kClosedByClient);
     }
   }
 
@@ -252,8 +261,8 @@ class TlsTransport final : public SocketTransport {
         piece.append(taken);
         part.remove_prefix(taken.size());
       }
-      session_.Encrypt(piece);
-      sending_ = std::exchange(session_.outgoing(), {});
+      session_->Encrypt(piece);
+      sending_ = std::exchange(session_->outgoing(), {});
       if (!WriteSocket(sending_, {}, owner, [this](const Owner& connection) {
             if (SendUnsent(*connection)) {
               connection->OnWritten();
@@ -267,12 +276,15 @@ class TlsTransport final : public SocketTransport {
   }
 
   // During a step of the handshake, the session and `unread_` belong to a thread of the pool.
-  tls::ServerSession session_;
+  std::unique_ptr<tls::ServerSession> session_;
+  std::shared_ptr<asio::ssl::context> context_;  // The session takes it over.
   HandshakePool& pool_;
-  bool has_begun_ = false;
-  std::string unread_;                      // Plaintext that no read has taken yet.
-  std::array<std::string_view, 2> unsent_;  // Plaintext of the current write.
-  std::string sending_;                     // The ciphertext that the socket is writing.
+  const bool offers_http2_;
+  HandshakePool::Stage stage_ = HandshakePool::Stage::kNew;
+  std::size_t handshake_bytes_ = kHandshakeReadBytes;  // It is 0 once the handshake is over.
+  std::string unread_;                                 // Plaintext that no read has taken yet.
+  std::array<std::string_view, 2> unsent_;             // Plaintext of the current write.
+  std::string sending_;                                // The ciphertext that the socket is writing.
 };
 
 }  // namespace

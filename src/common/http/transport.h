@@ -26,7 +26,8 @@ class Transport {
 
   virtual ~Transport() = default;
 
-  // The TLS session, which has the client's certificate. It is null for plain text.
+  // The TLS session, which has the client's certificate. It is null for plain text. This may be
+  // called from OnEstablished on.
   virtual const ssl_st* tls() = 0;
   // Leads to OnEstablished. Only TLS has a handshake.
   virtual void Handshake(Owner owner) = 0;
@@ -39,6 +40,8 @@ class Transport {
   virtual void ResumeLater(Owner owner) = 0;
   // Returns whether the socket was reset, or has failed a keepalive probe.
   virtual bool IsBroken() = 0;
+  // Estimates the memory of TLS.
+  virtual std::size_t MemoryBytes() const { return 0; }
   virtual void ShutDownSending() = 0;
   virtual void Close() = 0;
 };

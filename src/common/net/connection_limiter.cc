@@ -16,9 +16,12 @@
 #include <unistd.h>
 
 #include "common/base/check.h"
+#include "common/base/clock.h"
+#include "common/base/file_descriptor.h"
 #include "common/base/log.h"
 #include "common/base/log_throttle.h"
 #include "common/net/descriptors.h"
+#include "common/net/socket_reference.h"
 
 namespace holdfast::net {
 namespace {
@@ -40,14 +43,24 @@ bool MoveBelow(int ceiling, int& descriptor) {
   return descriptor < ceiling;
 }
 
+int LowestFreeDescriptor(int open_descriptor) {
+  const FileDescriptor copy(fcntl(open_descriptor, F_DUPFD_CLOEXEC, 0));
+  return copy.ok() ? copy.get() : std::numeric_limits<int>::max();
+}
+
 }  // namespace
 
 struct ConnectionLimiter::Counters {
+  explicit Counters(std::string name) : listener(std::move(name)) {}
+
+  const std::string listener;
   std::atomic<std::uint64_t> accepted{0};
   std::atomic<std::uint64_t> over_limit{0};
   std::atomic<std::uint64_t> out_of_descriptors{0};
   std::atomic<std::uint64_t> timed_out{0};
+  std::atomic<std::uint64_t> evicted{0};
   log::Throttle refusal_log;
+  log::Throttle eviction_log;
   log::Throttle timeout_log;
 };
 
@@ -60,7 +73,7 @@ struct ConnectionLimiter::Registry {
 
   Counters& Find(const std::string& listener) {
     const std::lock_guard lock(mutex);
-    return by_listener[listener];
+    return by_listener.try_emplace(listener, listener).first->second;
   }
 
   std::mutex mutex;
@@ -68,15 +81,16 @@ struct ConnectionLimiter::Registry {
 };
 
 ConnectionLimiter::ConnectionLimiter(Options options)
-    : options_(std::move(options)), counters_(Registry::Get().Find(options_.listener)) {
+    : options_(std::move(options)),
+      counters_(Registry::Get().Find(options_.listener)),
+      evictable_(std::make_shared<EvictionQueue>(options_.max_unauthenticated_bytes)) {
   HF_CHECK(options_.descriptors_per_connection >= 1, "a connection has a descriptor");
   HF_CHECK(options_.count_open || MaxConnections() == std::numeric_limits<std::size_t>::max(),
            "a limit on connections needs their count");
 }
 
 ConnectionLimiter::Accepted ConnectionLimiter::Accept(int listening_socket) const {
-  if ((IsFull() && options_.expects_room && options_.expects_room()) ||
-      (options_.is_busy && options_.is_busy())) {
+  if (MustWait(listening_socket)) {
     return {.retry_later = true};
   }
   const int descriptor = accept4(listening_socket, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -96,7 +110,36 @@ ConnectionLimiter::Accepted ConnectionLimiter::Accept(int listening_socket) cons
   return {.retry_later = true};
 }
 
+bool ConnectionLimiter::MustWait(int listening_socket) const {
+  if (evictable_->counts().queued == 0) {
+    return IsFull() && options_.expects_room && options_.expects_room();
+  }
+  // A descriptor is free only when the owner has closed it, which it does during the wait.
+  if (EvictForDescriptors(LowestFreeDescriptor(listening_socket))) {
+    return true;
+  }
+  return !evictable_->CanEvict(BootNow()) &&
+         (evictable_->IsNearlyFull() || (IsFull() && (!CloseIdle() || IsFull())));
+}
+
+// All listeners share the descriptors. So that a flood at one leaves some for the others, it may
+// keep only an eighth of them once three quarters are in use.
+bool ConnectionLimiter::EvictForDescriptors(int lowest_free) const {
+  const int eighth = DescriptorCeiling(Priority::kLow) / 8;
+  const std::size_t queued = evictable_->counts().queued;
+  const bool is_short = lowest_free >= DescriptorCeiling(options_.priority) ||
+                        (lowest_free >= ShortageThreshold() && std::cmp_greater(queued, eighth));
+  if (is_short) {
+    evictable_->Evict((queued + 1) / 2, BootNow());
+  }
+  return is_short;
+}
+
 int ConnectionLimiter::Admit(int descriptor) const {
+  EvictForDescriptors(descriptor);
+  if (IsFull() || evictable_->IsNearlyFull()) {
+    evictable_->Evict(1, BootNow());
+  }
   if (IsFull() && (!CloseIdle() || IsFull())) {
     Refuse(descriptor, fmt::format("too many connections, the limit is {}", MaxConnections()));
     return -1;
@@ -113,9 +156,27 @@ int ConnectionLimiter::Admit(int descriptor) const {
   return -1;
 }
 
+std::unique_ptr<EvictionQueue::Entry> ConnectionLimiter::Track(int descriptor,
+                                                               std::size_t bytes) const {
+  return evictable_->Add(
+      BootNow(), bytes, [socket = SocketReference(descriptor), &counters = counters_] {
+        if (!socket.ShutDown()) {
+          return;
+        }
+        const std::uint64_t total = ++counters.evicted;
+        if (counters.eviction_log.Allow()) {
+          log::Warning(
+              "closed a silent or unauthenticated connection to make room listener={} total={}",
+              counters.listener, total);
+        }
+      });
+}
+
 bool ConnectionLimiter::NeedsReserve(int descriptor) const {
+  const EvictionQueue::Counts tracked = evictable_->counts();
   const auto ceiling = static_cast<std::size_t>(DescriptorCeiling(Priority::kLow));
-  return options_.count_open() >= LimitWithoutReserve(MaxConnections()) ||
+  return options_.count_open() >=
+             LimitWithoutReserve(MaxConnections()) + tracked.queued + tracked.evicted ||
          static_cast<std::size_t>(descriptor) >= LimitWithoutReserve(ceiling);
 }
 
@@ -148,7 +209,8 @@ std::size_t ConnectionLimiter::MaxConnections() const {
 }
 
 bool ConnectionLimiter::IsFull() const {
-  return options_.count_open && options_.count_open() >= MaxConnections();
+  const std::size_t open = options_.count_open ? options_.count_open() : 0;
+  return open >= MaxConnections() && open - MaxConnections() >= evictable_->counts().evicted;
 }
 
 bool ConnectionLimiter::CloseIdle() const {
@@ -178,7 +240,7 @@ std::string ConnectionLimiter::Metrics(std::string_view prefix) {
   std::string acceptances =
       fmt::format("# HELP {0} Connections accepted.\n# TYPE {0} counter\n", accepted);
   std::string refusals = fmt::format(
-      "# HELP {0} Connections refused at a configured limit or for lack of descriptors.\n"
+      "# HELP {0} Connections refused or evicted at a limit, or for lack of descriptors.\n"
       "# TYPE {0} counter\n",
       refused);
   std::string timeouts = fmt::format(
@@ -192,8 +254,10 @@ std::string ConnectionLimiter::Metrics(std::string_view prefix) {
         fmt::format("{}{{listener=\"{}\"}} {}\n", accepted, listener, counters.accepted.load());
     refusals += fmt::format(
         "{0}{{listener=\"{1}\",reason=\"limit\"}} {2}\n"
-        "{0}{{listener=\"{1}\",reason=\"descriptors\"}} {3}\n",
-        refused, listener, counters.over_limit.load(), counters.out_of_descriptors.load());
+        "{0}{{listener=\"{1}\",reason=\"descriptors\"}} {3}\n"
+        "{0}{{listener=\"{1}\",reason=\"evicted\"}} {4}\n",
+        refused, listener, counters.over_limit.load(), counters.out_of_descriptors.load(),
+        counters.evicted.load());
     timeouts +=
         fmt::format("{}{{listener=\"{}\"}} {}\n", timed_out, listener, counters.timed_out.load());
   }

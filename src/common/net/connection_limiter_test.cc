@@ -105,6 +105,39 @@ TEST_F(ConnectionLimiterTest, EnforcesTheConfiguredLimit) {
   EXPECT_EQ(open().size(), 3U);
 }
 
+TEST_F(ConnectionLimiterTest, EvictableConnectionsLeaveTheReserveAlone) {
+  ConnectionLimiter::Options options = OptionsFor("evictable");
+  options.max_connections = 8;
+  const ConnectionLimiter limiter(options);
+  Fill(limiter);
+  const auto newest = limiter.Track(open().back(), 0);
+  EXPECT_TRUE(limiter.NeedsReserve(open().back()));
+  const auto silent = limiter.Track(open().front(), 0);
+  EXPECT_FALSE(limiter.NeedsReserve(open().back()));
+}
+
+TEST_F(ConnectionLimiterTest, AnEvictionEndsItsSocketButNotALaterOneWithThatNumber) {
+  const ConnectionLimiter limiter(OptionsFor("reused"));
+  std::array<int, 2> ends{};
+  const auto is_ended = [&ends] {
+    char byte = 0;
+    return recv(ends[1], &byte, 1, MSG_DONTWAIT) == 0;
+  };
+  ASSERT_EQ(Connect(limiter), "admitted");
+  const int number = open().front();
+  const auto closed = limiter.Track(number, 0);
+  CloseOldest();
+  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
+  ASSERT_EQ(ends[0], number);
+  closed->SetBytes(kUnauthenticatedBytesMax + 1);
+  EXPECT_TRUE(closed->is_evicted());
+  EXPECT_FALSE(is_ended());
+  EXPECT_TRUE(limiter.Track(number, kUnauthenticatedBytesMax + 1)->is_evicted());
+  EXPECT_TRUE(is_ended());
+  close(ends[0]);
+  close(ends[1]);
+}
+
 TEST_F(ConnectionLimiterTest, LeavesAProxyRoomForItsUpstreamConnections) {
   ConnectionLimiter::Options options = OptionsFor("proxy");
   options.descriptors_per_connection = 2;

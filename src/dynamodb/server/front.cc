@@ -16,9 +16,12 @@
 
 #include "common/base/escape.h"
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "common/base/time_text.h"
 #include "common/http/monitoring.h"
+#include "common/http/request_origin.h"
 #include "common/net/connection_limiter.h"
+#include "common/net/listen.h"
 #include "dynamodb/server/admin.h"
 #include "dynamodb/server/fault_response.h"
 #include "dynamodb/server/protocol.h"
@@ -60,8 +63,22 @@ Front::~Front() {
   readers_->join();
 }
 
+http::CredentialCheck Front::CheckCredentials(const http::HttpRequest& head,
+                                              const http::ClientInfo& /*client*/) {
+  using enum http::CredentialCheck;
+  if (IsAdminRequest(head)) {
+    std::string_view secret = head.Field("authorization");
+    CutAt(secret, ' ');
+    return signatures_.IsSecret(Trim(secret)) ? kValid : kInvalid;
+  }
+  return signatures_.MayNameKey(head) ? kNeedsBody : kInvalid;
+}
+
 void Front::OnRequest(std::shared_ptr<http::Exchange> exchange) {
   http::HttpRequest& request = exchange->request();
+  if (auto refusal = RefuseSite(request)) {
+    return exchange->Respond(std::move(*refusal));
+  }
   if (request.method == "GET" && request.path() == http::kHealthPath) {
     return exchange->Respond(http::HealthResponse());
   }
@@ -94,6 +111,21 @@ void Front::OnRequest(std::shared_ptr<http::Exchange> exchange) {
     }
   }
   Execute(std::move(pending), std::move(api_request));
+}
+
+// With access keys, pages of any site may call the store, as they may call DynamoDB.
+std::optional<http::HttpResponse> Front::RefuseSite(const http::HttpRequest& request) const {
+  if (signatures_.has_keys()) {
+    return std::nullopt;
+  }
+  const http::SiteRules rules{.is_loopback = net::IsLoopback(server_.address()),
+                              .port = server_.port()};
+  return http::RefuseOtherSite(request, rules).transform([](const http::SiteRefusal& refusal) {
+    dynamodb::ApiResponse response =
+        dynamodb::ErrorResponse(refusal.status, "AccessDeniedException", refusal.error.message);
+    // The request is left out, so that the response has no header that admits its origin.
+    return ToHttpResponse(http::HttpRequest(), response);
+  });
 }
 
 void Front::InjectFault(const Fault& fault, const RequestSummary& summary, PendingRequest&& pending,

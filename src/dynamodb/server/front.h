@@ -34,6 +34,10 @@ class Front final : public http::RequestHandler {
     // Allows POST /admin/reset.
     bool may_reset = false;
   };
+  // A new connection has not authenticated until the end of its first body, of up to 16 MiB.
+  static constexpr http::ListenerOptions kListener{.max_unauthenticated_bytes =
+                                                       2 * net::kUnauthenticatedBytesMax};
+
   // `server` must outlive the front.
   Front(http::HttpServer& server, Backend backend, SignatureVerifier signatures,
         FaultInjector faults, const Options& options);
@@ -47,6 +51,8 @@ class Front final : public http::RequestHandler {
   http::HttpResponse UnreadableRequest(int status, const Error& error,
                                        std::string_view target) const override;
   http::HttpResponse TooManyConnections(const std::string& reason) const override;
+  http::CredentialCheck CheckCredentials(const http::HttpRequest& head,
+                                         const http::ClientInfo& client) override;
   bool requires_authentication() const override { return signatures_.has_keys(); }
 
   // ---- For the admin API. Call these on the event loop's thread.
@@ -95,6 +101,7 @@ class Front final : public http::RequestHandler {
     bool fail = false;  // Send status 500 instead of `response`.
   };
 
+  std::optional<http::HttpResponse> RefuseSite(const http::HttpRequest& request) const;
   void InjectFault(const Fault& fault, const RequestSummary& summary, PendingRequest&& pending,
                    dynamodb::ApiRequest&& api_request);
   void Execute(PendingRequest&& pending, dynamodb::ApiRequest&& api_request);

@@ -273,6 +273,12 @@ SignatureVerifier::SignatureVerifier(std::vector<AccessKey> keys, std::string se
   }
 }
 
+bool SignatureVerifier::MayNameKey(const http::HttpRequest& head) const {
+  const std::string_view authorization = head.Field("authorization");
+  return std::ranges::any_of(
+      keys_, [authorization](const Key& key) { return authorization.contains(key.id + '/'); });
+}
+
 bool SignatureVerifier::IsSecret(std::string_view text) const {
   return std::any_of(keys_.begin(), keys_.end(), [text](const Key& key) {
     return key.secret.size() == text.size() &&

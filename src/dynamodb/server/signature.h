@@ -39,6 +39,9 @@ class SignatureVerifier {
   // Verifies the request. With access keys, its date must be within five minutes of `now`.
   std::variant<Signer, SignatureError> Check(const http::HttpRequest& request, WallTime now);
 
+  // Returns false if the head names none of the keys, so that Check fails whatever the body is.
+  bool MayNameKey(const http::HttpRequest& head) const;
+
   bool has_keys() const { return !keys_.empty(); }
   // Returns whether `text` is the secret of one of the keys.
   bool IsSecret(std::string_view text) const;

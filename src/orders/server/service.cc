@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/http/monitoring.h"
+#include "common/http/request_origin.h"
 #include "common/net/listen.h"
 #include "common/tls/tls_context.h"
 #include "orders/api/api.h"
@@ -43,16 +44,12 @@ class RequestAcceptor final : public http::RequestHandler {
         tls_(config.tls),
         log_requests_(config.log_requests),
         authenticator_(std::move(authenticator)),
-        loopback_only_(authenticator_.IsOpen() && net::IsLoopback(config.listen)) {}
+        is_loopback_(net::IsLoopback(config.listen)) {}
 
   void OnRequest(std::shared_ptr<http::Exchange> exchange) override {
     const http::HttpRequest& request = exchange->request();
-    if (loopback_only_ && !net::IsLoopbackHost(request.Field("host"))) {
-      return exchange->Respond(ProblemOf(
-          InvalidArgument(
-              "host", "localhost or a loopback address",
-              "this listener accepts only requests addressed to localhost or a loopback address"),
-          421));
+    if (const std::optional<http::SiteRefusal> refusal = RefuseSite(*exchange)) {
+      return exchange->Respond(ProblemOf(refusal->error, refusal->status));
     }
     if (request.path() == http::kHealthPath) {
       return exchange->Respond(http::HealthResponse());
@@ -62,13 +59,10 @@ class RequestAcceptor final : public http::RequestHandler {
       return exchange->Respond(ready.ok() ? http::ReadinessResponse(ready)
                                           : ProblemOf(ready.error()));
     }
-    auth::Credentials credentials = exchange->client().tls == nullptr
-                                        ? auth::Credentials()
-                                        : auth::CertificateOf(exchange->client().tls);
-    credentials.authorization = request.Field("authorization");
-    const auto caller = authenticator_.Authenticate(credentials);
-    if (!caller.ok()) {
-      http::HttpResponse refusal = ProblemOf(caller.error());
+    const auto caller = Authenticate(request, exchange->client());
+    if (!caller.ok() || request.is_body_refused) {
+      http::HttpResponse refusal =
+          ProblemOf(caller.ok() ? http::BodyRefusedError() : caller.error());
       if (log_requests_) {
         LogRequest(request, "", refusal.status, Duration(0));
       }
@@ -89,6 +83,11 @@ class RequestAcceptor final : public http::RequestHandler {
   http::HttpResponse TooManyConnections(const std::string& reason) const override {
     return ProblemOf(UnavailableError(reason));
   }
+  http::CredentialCheck CheckCredentials(const http::HttpRequest& head,
+                                         const http::ClientInfo& client) override {
+    return Authenticate(head, client).ok() ? http::CredentialCheck::kValid
+                                           : http::CredentialCheck::kInvalid;
+  }
   bool requires_authentication() const override { return !authenticator_.IsOpen(); }
 
   Status UseCertificate() {
@@ -103,9 +102,12 @@ class RequestAcceptor final : public http::RequestHandler {
     return {};
   }
 
-  // Reads the token files and the certificate again.
-  void Reload() {
-    for (const Status& read : {authenticator_.Reload(), UseCertificate()}) {
+  // Reads the token files and the certificate again. After SIGHUP, there is a `config` too.
+  void Reload(const std::optional<Result<Config>>& config = std::nullopt) {
+    const Status replaced = !config.has_value() ? Status()
+                            : config->ok() ? authenticator_.ReplaceIdentities((*config)->identities)
+                                           : config->error();
+    for (const Status& read : {replaced, authenticator_.Reload(), UseCertificate()}) {
       if (!read.ok()) {
         log::Warning("cannot reload a file, keeping its previous content why={}",
                      Quoted(read.error().message));
@@ -121,6 +123,28 @@ class RequestAcceptor final : public http::RequestHandler {
   }
 
  private:
+  Result<std::shared_ptr<const auth::Caller>> Authenticate(const http::HttpRequest& request,
+                                                           const http::ClientInfo& client) const {
+    auth::Credentials credentials =
+        client.tls == nullptr ? auth::Credentials() : auth::CertificateOf(client.tls);
+    credentials.authorization = request.Field("authorization");
+    credentials.is_own_account = http::IsFromOwnAccount(client, request);
+    return authenticator_.Authenticate(credentials);
+  }
+
+  // A browser adds a client certificate by itself, but no page can guess a token.
+  std::optional<http::SiteRefusal> RefuseSite(http::Exchange& exchange) const {
+    const http::HttpRequest& request = exchange.request();
+    if (!authenticator_.IsOpen() &&
+        !(authenticator_.accepts_certificates() && request.Field("authorization").empty())) {
+      return std::nullopt;
+    }
+    using enum http::SiteRules::Route;
+    return http::RefuseOtherSite(request, {.route = request.path() == "/" ? kPage : kApi,
+                                           .is_loopback = authenticator_.IsOpen() && is_loopback_,
+                                           .port = exchange.client().server_port});
+  }
+
   static Task<> HandleRequest(OrderService& service, std::shared_ptr<http::Exchange> exchange,
                               std::shared_ptr<const auth::Caller> caller, bool logs) {
     const BootTime begin = logs ? service.env().MonotonicNow() : BootTime();
@@ -137,7 +161,7 @@ class RequestAcceptor final : public http::RequestHandler {
   const tls::TlsFiles tls_;
   const bool log_requests_;
   auth::Authenticator authenticator_;
-  const bool loopback_only_;
+  const bool is_loopback_;
 };
 
 // Owns the sinks of the configured destinations.
@@ -176,13 +200,16 @@ Result<auth::Authenticator> CheckAccess(const Config& config) {
       return checked.error();
     }
   }
-  return auth::Authenticator::Create(
-      {config.identities, certificates, net::IsLoopback(config.listen)});
+  return auth::Authenticator::Create({.identities = config.identities,
+                                      .client_certificates = certificates,
+                                      .loopback = net::IsLoopback(config.listen),
+                                      .requires_identity = config.tls_require_identity});
 }
 
 }  // namespace
 
-Status Serve(const Config& config, const std::function<void(const std::string&)>& ready) {
+Status Serve(const Config& config, const std::function<Result<Config>()>& reload,
+             const std::function<void(const std::string&)>& ready) {
   log::SetLevel(log::ParseLevel(config.log).value_or(log::Level::kInfo));
   HF_ASSIGN_OR_RETURN(auth::Authenticator authenticator, CheckAccess(config));
   HF_ASSIGN_OR_RETURN(const auto opened, ServiceHost::Open(config, ServiceHost::Purpose::kServe));
@@ -205,7 +232,7 @@ Status Serve(const Config& config, const std::function<void(const std::string&)>
     HF_RETURN_IF_ERROR(done);
   }
   server.StopOnSignals();
-  server.OnHangUp([&acceptor] { acceptor.Reload(); });
+  server.OnHangUp([&] { acceptor.Reload(reload()); });
   TaskGroup background;
   background.Add(acceptor.ReloadForever());
   background.Add(RefreshSealForever(service.store()));

@@ -103,6 +103,8 @@ class Loop : public engine::Front {
   // there are too many.
   Status Admit(Traffic traffic = Traffic::kPrimary);
   void Leave(Traffic traffic = Traffic::kPrimary);
+  // Counts a call that the front has refused at a limit of its own.
+  void RecordTurnedAway() { UsageOf(Traffic::kPrimary).meter.RecordTurnedAway(); }
   // Decides whether an admitted call may wait or watch. `at_connection` is the decision of its
   // connection. It fails with kOverloaded if the room is reserved for probes and renewals.
   Status AdmitLongCall(const Status& at_connection, Traffic traffic = Traffic::kPrimary);

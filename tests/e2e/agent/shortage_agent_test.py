@@ -145,9 +145,9 @@ class Quota(agent_test.AgentTest):
         shortages.limit_descriptors(agent.process)
         for name, address, request, refusal, served in (
                 ("resp", self.resp, b"PING\r\n", rb"^-OVERLOADED too many connections", b"+PONG"),
-                ("grpc", self.grpc, shortages.HTTP2_HELLO, rb"^$", b"\0\0"),
+                ("grpc", self.grpc, shortages.BUSY_HTTP2, rb"^$", b"\0\0"),
                 ("http", agent.http, b"GET /healthz HTTP/1.1\r\n\r\n", rb"^HTTP/1.1 503 ", b"HTTP/1.1 200")):
-            with flood(self, address) as refused:
+            with flood(self, address, request) as refused:
                 self.assertRegex(read_until_closed(refused), refusal)
                 self.assertTrue(agent.admits())
                 self.assertGreater(self.metric(agent, f'refused_total{{listener="{name}"'), 20)

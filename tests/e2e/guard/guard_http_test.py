@@ -625,9 +625,11 @@ class Shortages(GuardTest):
     def test_every_client_that_gets_in_has_a_descriptor_for_the_upstream(self):
         self.start()
         shortages.limit_descriptors(self.guard)
-        clients = [self.enterContext(self.dial()) for _ in range(shortages.LIMIT)]
-        self.assertEqual(clients[-1].verdict(), (503, "UNAVAILABLE"))
+        clients = [self.put("").head() for _ in range(shortages.LIMIT)]
+        self.assertIn(" 503 ", clients[-1].line)
         admitted = clients[:len(clients) - int(self.metrics()["turned_away_total"])]
+        for client in admitted:
+            client.body()
         self.assertGreater(len(admitted), 10)
         for client in admitted:
             client.send_head("PUT /a HTTP/1.1", "Holdfast-Fence: 1@a")

@@ -14,6 +14,9 @@ from lib import harness
 LIMIT = 128
 # This is the client's half of the HTTP/2 handshake: the preface and an empty SETTINGS frame.
 HTTP2_HELLO = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
+# These are the head of a POST without its body. If no credentials are required, such a connection is not evicted.
+BUSY_HTTP1 = b"POST / HTTP/1.1\r\nContent-Length: 1\r\n\r\n"
+BUSY_HTTP2 = HTTP2_HELLO + bytes([0, 0, 3, 1, 4, 0, 0, 0, 1, 0x83, 0x86, 0x84])
 
 
 def limit_descriptors(process: subprocess.Popen[Any], limit: int = LIMIT) -> None:
@@ -36,13 +39,13 @@ def connect(case: unittest.TestCase, address: str, first_bytes: bytes = b"") -> 
 
 @contextlib.contextmanager
 def flood(case: unittest.TestCase, address: str, first_bytes: bytes = b"") -> Iterator[socket.socket]:
-    """Holds more connections than LIMIT allows. Yields one of the more than 20 that the program has closed."""
+    """Holds more connections than LIMIT allows. Yields the last of the more than 20 that the program has closed."""
     connections = {each.fileno(): each for each in (connect(case, address, first_bytes) for _ in range(LIMIT + 20))}
     hang_ups = select.poll()
     for descriptor in connections:
         hang_ups.register(descriptor, select.POLLRDHUP)
     harness.wait_until(lambda: len(hang_ups.poll(0)) > 20, "connections are refused")
-    yield connections[hang_ups.poll(0)[0][0]]
+    yield connections[hang_ups.poll(0)[-1][0]]
     for connection in connections.values():
         connection.close()
 

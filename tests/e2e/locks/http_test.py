@@ -683,8 +683,7 @@ class Access(HttpCase):
 class Limits(HttpCase):
     def test_connections(self):
         self.start("--set", "http.max_connections=3")
-        slow = [self.raw() for _ in range(3)]
-        slow[-1].sendall(b"GET ")  # Otherwise this one would soon have to leave the reserve.
+        slow = [self.raw(raw_post("/v1/locks/acquire", {"resource": "a"})[:-4]) for _ in range(3)]
         surplus = read_all(self.raw())
         self.assertTrue(surplus.startswith(b"HTTP/1.1 503 "), surplus)
         self.assertIn(b"the limit is 3", surplus)

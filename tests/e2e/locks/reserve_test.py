@@ -61,6 +61,7 @@ class Reserve(agents.TestCase):
     def test_connections_of_the_main_address(self):
         self.start("max_connections=32")
         earlier = http2.Connection(self, self.holdfast.address)
+        self.assertEqual(earlier.call(http2.HEALTH).code, 0)
         self.assertIn(self.crowd(self.holdfast.address, 60), (26, 27))  # That of the command may still be open.
         shortages.connect(self, self.holdfast.address, shortages.HTTP2_HELLO)
         self.assert_room_over_http1(self.holdfast.address)
@@ -73,7 +74,7 @@ class Reserve(agents.TestCase):
         earlier.until(lambda: watch.messages or watch.is_over)
         self.assertFalse(watch.is_over, "a waiter on an open connection takes no other")
 
-    def test_silent_connections_leave_the_reserve(self):
+    def test_silent_connections_make_room(self):
         self.start("http.max_connections=8")
         for _ in range(8):
             shortages.connect(self, self.second)

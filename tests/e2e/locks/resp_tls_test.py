@@ -152,7 +152,7 @@ class Rotation(resp_tls.TestCase):
         holdfast = self.serve_tls()
         self.write("server.pem", "This is not a certificate.")
         holdfast.process.send_signal(signal.SIGHUP)
-        self.wait_logged(holdfast, "cannot reload the credentials")
+        self.wait_logged(holdfast, "cannot reload all credentials")
         self.assertEqual(self.presented_name(), "server")
 
     def test_the_authority_is_replaced(self) -> None:
@@ -325,14 +325,14 @@ class Failures(resp_tls.TestCase):
                 client.send("ECHO", "x" * 60000)
         self.wait_logged(holdfast, 'waiting_for="the client to read"')
 
-    def test_a_handshake_counts_against_the_limit(self) -> None:
+    def test_a_handshake_counts_against_the_limit_until_it_is_evicted(self) -> None:
         holdfast = self.serve_tls("--set=max_calls=2", *NO_TIMEOUTS)
-        first, _ = self.connect_manually(), self.connect_manually()
+        stalled = [self.connect_manually(), self.connect_manually()]
+        for client in stalled:
+            self.assertEqual(self.connect().call("PING"), "PONG")
+            self.assertEqual(client.socket.recv(1), b"")
         self.assertEqual(self.connect_manually().socket.recv(1), b"")
         self.wait_logged(holdfast, "refused a connection listener=resp")
-        first.socket.shutdown(socket.SHUT_WR)
-        self.assertEqual(first.socket.recv(1), b"")
-        self.assertEqual(self.connect().call("PING"), "PONG")
 
     def test_a_handshake_does_not_delay_a_stop(self) -> None:
         holdfast = self.serve_tls("--set=stop_timeout=300s", *NO_TIMEOUTS)

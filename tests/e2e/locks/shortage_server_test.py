@@ -65,7 +65,7 @@ class Descriptors(Case):
         shortages.limit_descriptors(self.node.process)
 
     def test_resp_clients_leave_room_for_the_journal_and_the_other_listeners(self) -> None:
-        with flood(self, self.resp) as refused:
+        with flood(self, self.resp, b"PING\r\n") as refused:
             self.assertRegex(read_until_closed(refused), rb"^-\w+ too many connections, .* 128 file descriptors\r\n$")
             self.node.json("acquire", "over-grpc")
             self.assertGreater(self.metric('refused_total{listener="resp",reason="descriptors"}'), 20)
@@ -74,14 +74,14 @@ class Descriptors(Case):
         harness.wait_until(lambda: b"PONG" in shortages.first_reply(self, self.resp, b"PING\r\n"), "a connection")
 
     def test_grpc_clients_are_refused_until_others_leave(self) -> None:
-        with flood(self, self.node.address, shortages.HTTP2_HELLO) as refused:
+        with flood(self, self.node.address, shortages.BUSY_HTTP2) as refused:
             self.assertEqual(read_until_closed(refused), b"")
             self.assertGreater(self.metric('refused_total{listener="grpc",reason="descriptors"}'), 20)
             self.write_segments(self.client, "a")
         self.wait_granted("afterwards")
 
     def test_http_clients_are_refused_until_others_leave(self) -> None:
-        with flood(self, self.http) as refused:
+        with flood(self, self.http, shortages.BUSY_HTTP1) as refused:
             self.assertRegex(read_until_closed(refused), rb"(?s)^HTTP/1.1 503 .*128 file descriptors")
             self.write_segments(self.client, "a")
         self.wait_granted("afterwards")
@@ -178,6 +178,35 @@ class SlowClients(Case):
             harness.wait_until(lambda name=listener: self.metric(f'timed_out_total{{listener="{name}"}}', TOKEN),
                                f"a timeout of {listener} is counted")
 
+    def test_credentials_are_checked_before_the_body(self) -> None:
+        self.start_with_identity()
+        head = b"POST /v1/locks/acquire HTTP/1.1\r\nContent-Type: application/json\r\nContent-Length: 9\r\n\r\n"
+        for address in (self.node.address, self.http):
+            self.assertRegex(read_until_closed(connect(self, address, head)), rb"^HTTP/1.1 401 ")
+        client = http2.Connection(self, self.node.address)
+        self.assertEqual(client.finish(client.open("POST", "/v1/locks/acquire")).status, 401)
+        for method in ("Locks/Acquire", "Locks/Watch", "Operations/Stream", "Admin/Backup"):
+            self.assertEqual(client.finish(client.open("POST", "/holdfast.v1." + method, http2.GRPC)).code, 16)
+
+    def test_a_token_that_is_revoked_before_the_message_is_refused(self) -> None:
+        self.start_with_identity()
+        client, root = http2.Connection(self, self.node.address), {"authorization": f"Bearer {TOKEN}"}
+        identity = {"name": "app", "token": TOKEN + "-2"}
+        self.assertEqual(client.request("/v1/identities/add", identity, root).status, 200)
+        harness.wait_until(lambda: client.is_served(GET_STATUS, identity["token"]), "the new token is valid")
+        call = client.open("POST", GET_STATUS, http2.GRPC | {"authorization": "Bearer " + identity["token"]})
+        client.ping()
+        self.assertEqual(client.request("/v1/identities/remove", {"name": "app"}, root).status, 200)
+        harness.wait_until(lambda: not client.is_served(GET_STATUS, identity["token"]), "the token is revoked")
+        self.assertEqual(client.finish(client.write(call, http2.prefixed(b""), end=True)).code, 16)
+
+    def test_health_watches_without_a_token_take_no_places_of_calls(self) -> None:
+        self.start_with_identity("--set", "max_calls=2")
+        checker = http2.Connection(self, self.node.address)
+        for _ in range(3):
+            self.assertTrue(checker.is_served(HEALTH + "Watch"))
+        self.assertTrue(http2.Connection(self, self.node.address).is_served(GET_STATUS, TOKEN))
+
     def check_authenticated_grpc_stays_open(self, listen: str, client: str) -> None:
         port = harness.free_port()
         self.start_with_identity("--insecure", "--set", f"listen={listen}:{port}")
@@ -241,12 +270,12 @@ class Replicated(Case):
                    name="disk/node")
         self.wait_granted("first")
         client = self.redis()
+        self.assertEqual(client.call("PING"), "PONG")
         shortages.limit_descriptors(self.node.process)
-        with flood(self, self.resp) as refused:
+        with flood(self, self.resp, b"PING\r\n") as refused:
             self.assertIn(b"too many connections", read_until_closed(refused))
             self.assertTrue(connect(self, peers, shortages.HTTP2_HELLO).recv(1), "other nodes still get in")
-        with flood(self, peers, shortages.HTTP2_HELLO) as refused:
-            self.assertEqual(read_until_closed(refused), b"")
+        with flood(self, peers, shortages.HTTP2_HELLO):
             self.write_segments(client, "flood")
         self.wait_granted("second")
         self.assertGreater(self.metric('refused_total{listener="peers"'), 20)

@@ -70,7 +70,7 @@ class Connections(harness.TestCase):
         request = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
         grpc = http2.Connection(self, server.address)
         self.assertTrue(grpc.is_served("/grpc.health.v1.Health/Check"))
-        shortages.connect(self, server.address, request[:-1])
+        shortages.connect(self, server.address, shortages.BUSY_HTTP1)
         self.assertEqual(shortages.first_reply(self, server.address, request), b"")
         self.assertIn(b" 200 ", shortages.first_reply(self, second, request))
         self.assertIn("too many connections, the limit is 2", server.logged())

@@ -1,13 +1,14 @@
 // One connection of the HTTP server, in memory and in virtual time, for tests and the fuzzer.
 //
 // gRPC calls echo their messages, except that "/t.T/Hold" reads none. Of the other paths, "/hold"
-// is never answered, "/large" and "/login" get 1 MiB, and "/events" is a stream of heartbeats. Any
-// other is answered with its body.
+// is never answered, "/large" and "/login" get 1 MiB, "/healthz" is a health check, and "/events"
+// is a stream of heartbeats. Any other is answered with its body. "/t.T/Unary" takes one message.
 #pragma once
 
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "common/base/check.h"
@@ -18,10 +19,15 @@ namespace holdfast::rpc {
 
 class MemoryServer final : private http::RequestHandler, private Clock {
  public:
-  explicit MemoryServer(const http::ServerOptions& options, bool is_reserved = false)
-      : state_{options, *this, this},
-        connection_(std::make_shared<http::Connection>(
-            state_, listener_, std::make_unique<Socket>(*this), http::ClientInfo(), is_reserved)) {
+  // With `needs_login`, only the head of "/login" has valid credentials, and "/signed" signs its
+  // body.
+  explicit MemoryServer(const http::ServerOptions& options, http::Admission admission = {},
+                        bool needs_login = false)
+      : needs_login_(needs_login),
+        state_{options, *this, this},
+        connection_(std::make_shared<http::Connection>(state_, listener_,
+                                                       std::make_unique<Socket>(*this),
+                                                       http::ClientInfo(), std::move(admission))) {
     ++listener_.connections;
     connection_->Start();
   }
@@ -101,6 +107,10 @@ class MemoryServer final : private http::RequestHandler, private Clock {
       if (stream().request().target == "/t.T/Hold") {
         return;
       }
+      if (stream().request().target == "/t.T/Unary") {
+        std::ignore = ReadRequest();
+        return;
+      }
       while (const auto message = CanWrite() ? Read() : std::nullopt) {
         Write(*message);
       }
@@ -142,13 +152,24 @@ class MemoryServer final : private http::RequestHandler, private Clock {
     return is_call;
   }
 
+  bool requires_authentication() const override { return needs_login_; }
+  http::CredentialCheck CheckCredentials(const http::HttpRequest& head,
+                                         const http::ClientInfo& /*client*/) override {
+    using enum http::CredentialCheck;
+    return head.target == "/login" ? kValid : head.target == "/signed" ? kNeedsBody : kInvalid;
+  }
+
   void OnRequest(std::shared_ptr<http::Exchange> exchange) override {
     ++requests;
     const std::string path = exchange->request().target;
     if (path == "/login") {
       exchange->MarkAuthenticated();
+    } else if (path == "/healthz") {
+      exchange->MarkHealthCheck();
     }
-    if (path == "/events") {
+    if (exchange->request().is_body_refused) {
+      exchange->Respond(http::TextResponse("no credentials"));
+    } else if (path == "/events") {
       new Events(observers, exchange);
       exchange->BeginStream(http::TextResponse(""));
     } else if (path == "/large" || path == "/login") {
@@ -158,6 +179,7 @@ class MemoryServer final : private http::RequestHandler, private Clock {
     }
   }
 
+  const bool needs_login_;
   BootTime now_{Seconds(1000)};
   std::span<char> space_;
   bool is_writing_ = false;

@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
+#include "common/http/request_origin.h"
 #include "service/front/client_context.h"
 
 namespace holdfast::grpc_front {
@@ -13,8 +14,8 @@ rpc::CallStatus RpcStatusOf(const Error& error) {
   return {api::RpcCode(error.code), error.message, api::RpcDetails(error)};
 }
 
-GrpcCall::GrpcCall(front::Loop& loop, StreamPtr stream)
-    : front::Call(loop, front::Traffic::kGrpc), ServerCall(std::move(stream), kRequestBytesMax) {
+GrpcCall::GrpcCall(front::Loop& loop, StreamPtr stream, std::size_t max_message_bytes)
+    : front::Call(loop, front::Traffic::kGrpc), ServerCall(std::move(stream), max_message_bytes) {
   Expect(closed_step_);
 }
 
@@ -22,7 +23,11 @@ GrpcCall::~GrpcCall() {
   if (gauge_ != nullptr) {
     --*gauge_;
   }
-  if (is_admitted_) {
+  Leave();
+}
+
+void GrpcCall::Leave() {
+  if (std::exchange(is_admitted_, false)) {
     loop().Leave(traffic());
   }
 }
@@ -67,19 +72,45 @@ bool GrpcCall::Authenticate(const char* verb) {
   } else {
     loop().AuditDenial("", verb, "", status.error(), traffic());
     // An unauthenticated client must take no room, even if it does not read the refusal.
-    loop().Leave(traffic());
-    is_admitted_ = false;
+    Leave();
+    Abort(RpcStatusOf(status.error()));
   }
-  return Check(status);
+  return status.ok();
+}
+
+// Usually the message arrives with the head. A later one needs a second check, because the token
+// may have been revoked meanwhile.
+bool GrpcCall::AuthenticateAndRead(const char* verb, google::protobuf::MessageLite& request) {
+  if (std::exchange(has_checked_head_, true)) {
+    return ReadRequest(request) && Authenticate(verb);
+  }
+  if (Authenticate(verb) && ReadRequest(request)) {
+    return true;
+  }
+  Leave();
+  return false;
+}
+
+// The streams of an unauthenticated connection are bounded by their memory, and must not take the
+// places of other clients' calls.
+bool GrpcCall::BeginPublicStream() {
+  if (!stream().is_evictable() || loop().stopping()) {
+    return Admit() && Check(BeginWaiting());
+  }
+  loop().AddWaiting(*this);
+  return Check(stream().AdmitLongRequest());
 }
 
 Result<std::shared_ptr<const api::Caller>> GrpcCall::FindCaller() const {
   const http::ClientInfo& client = stream().client();
   api::Credentials credentials = front::ContextOf(client).certificate;
   credentials.authorization = stream().request().Field("authorization");
-  // Other loopback addresses do not count, because a service mesh forwards remote clients from one.
-  credentials.is_local = loop().authenticator().admits_local_admin() &&
-                         (client.address == "127.0.0.1" || client.address == "::1");
+  if (loop().authenticator().IsOpen() && !http::HasProxyField(stream().request().fields)) {
+    credentials.is_own_account = client.is_own_account;
+    // Other loopback addresses do not count, because a service mesh forwards remote clients from
+    // one.
+    credentials.is_local = client.address == "127.0.0.1" || client.address == "::1";
+  }
   return loop().authenticator().Authenticate(credentials);
 }
 
@@ -89,7 +120,8 @@ Status GrpcCall::NameSender() {
   }
   const front::AcceptedConnection& arrival = front::ContextOf(stream().client()).arrival;
   engine::Sender from{caller_->authorization, arrival.connection, arrival.on_socket,
-                      Duration::zero()};
+                      Duration::zero(),
+                      http::IsFromOwnAccount(stream().client(), stream().request())};
   if (const std::string_view field = stream().request().Field("holdfast-linger"); !field.empty()) {
     HF_ASSIGN_OR_RETURN(from.linger, front::ParseLinger(field));
   }

@@ -12,6 +12,8 @@
 namespace holdfast::grpc_front {
 
 inline constexpr std::size_t kRequestBytesMax = std::size_t{4} << 20U;
+// This applies to the methods that need no identity, whose requests have only a name.
+inline constexpr std::size_t kPublicRequestBytesMax = std::size_t{16} << 10U;
 
 using StreamPtr = std::shared_ptr<http::Http2Stream>;
 
@@ -20,7 +22,7 @@ rpc::CallStatus RpcStatusOf(const Error& error);
 
 class GrpcCall : public front::Call, public rpc::ServerCall {
  public:
-  GrpcCall(front::Loop& loop, StreamPtr stream);
+  GrpcCall(front::Loop& loop, StreamPtr stream, std::size_t max_message_bytes = kRequestBytesMax);
   ~GrpcCall() override;
 
   void OnReply(std::uint32_t /*cookie*/, engine::Reply& /*reply*/) override {}
@@ -33,6 +35,11 @@ class GrpcCall : public front::Call, public rpc::ServerCall {
   bool Admit();
   // Admits the call, and authenticates the caller. `verb` names it in the audit log.
   bool Authenticate(const char* verb);
+  // Authenticates the caller before it waits for the call's only message, and reads that. It also
+  // returns false until the message is complete, and succeeds only once.
+  bool AuthenticateAndRead(const char* verb, google::protobuf::MessageLite& request);
+  // Lets a stream stay open that needs no identity.
+  bool BeginPublicStream();
   bool Permit(api::Access access, const char* verb, const engine::Request& request);
   bool Check(const Status& status);
 
@@ -56,12 +63,14 @@ class GrpcCall : public front::Call, public rpc::ServerCall {
   void OnStreamClosed(bool /*ok*/) { OnDone(); }
   Result<std::shared_ptr<const api::Caller>> FindCaller() const;
   Status NameSender();
+  void Leave();
 
   // The loop keeps the call until this step has completed.
   Step<GrpcCall> closed_step_{*this, &GrpcCall::OnStreamClosed};
   std::shared_ptr<const api::Caller> caller_;
   std::atomic<std::size_t>* gauge_ = nullptr;
   bool is_admitted_ = false;
+  bool has_checked_head_ = false;
 };
 
 }  // namespace holdfast::grpc_front

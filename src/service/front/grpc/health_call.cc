@@ -16,7 +16,9 @@ constexpr Duration kHealthPollInterval = Millis(500);
 class HealthCall final : public GrpcCall {
  public:
   HealthCall(const ServiceNames& services, bool is_watch, front::Loop& loop, StreamPtr stream)
-      : GrpcCall(loop, std::move(stream)), services_(services), is_watch_(is_watch) {}
+      : GrpcCall(loop, std::move(stream), kPublicRequestBytesMax),
+        services_(services),
+        is_watch_(is_watch) {}
 
  private:
   void OnInput() override {
@@ -29,11 +31,11 @@ class HealthCall final : public GrpcCall {
       return Interrupt(
           {ErrorCode::kNotFound, "unknown service " + request.service(), "service", ""});
     }
-    stream().MarkAuthenticated();  // A health check needs no identity.
+    stream().MarkHealthCheck();
     if (!is_watch_) {
       WriteChange();
       Finish({});
-    } else if (Admit() && Check(BeginWaiting())) {
+    } else if (BeginPublicStream()) {
       wake_ = loop().AddWakeable(*this);
       OnWake();
     }

@@ -59,11 +59,11 @@ reflection::ServerReflectionResponse Reflect(const reflection::ServerReflectionR
 class ReflectionCall final : public GrpcCall {
  public:
   ReflectionCall(const ServiceNames& services, front::Loop& loop, StreamPtr stream)
-      : GrpcCall(loop, std::move(stream)), services_(services) {}
+      : GrpcCall(loop, std::move(stream), kPublicRequestBytesMax), services_(services) {}
 
  private:
   void OnInput() override {
-    if (!is_admitted() && !(Admit() && Check(BeginWaiting()))) {
+    if (!std::exchange(has_begun_, true) && !BeginPublicStream()) {
       return;
     }
     for (reflection::ServerReflectionRequest request; CanWrite() && Read(request);) {
@@ -79,6 +79,7 @@ class ReflectionCall final : public GrpcCall {
   void OnDrain(const Error& /*why*/) override {}
 
   const ServiceNames& services_;
+  bool has_begun_ = false;
 };
 
 }  // namespace

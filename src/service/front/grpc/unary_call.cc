@@ -24,7 +24,7 @@ class UnaryCall final : public GrpcCall {
 
  private:
   void OnInput() override {
-    if (!ReadRequest(request_) || !Authenticate(verb_.name)) {
+    if (!AuthenticateAndRead(verb_.name, request_)) {
       return;
     }
     auto request = verb_.read(request_, caller().principal);

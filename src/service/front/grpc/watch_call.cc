@@ -68,7 +68,7 @@ class FeedCall : public GrpcCall {
 
  private:
   void OnInput() final {
-    if (!ReadRequest(request_) || !Authenticate(Name()) || !Check(BeginWaiting())) {
+    if (!AuthenticateAndRead(Name(), request_) || !Check(BeginWaiting())) {
       return;
     }
     CountIn(loop().watches(traffic()));

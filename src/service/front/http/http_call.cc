@@ -6,7 +6,6 @@
 #include "common/base/errors.h"
 #include "common/http/monitoring.h"
 #include "common/net/connection_limiter.h"
-#include "common/net/listen.h"
 #include "holdfast/v1/admin.pb.h"
 #include "service/console/files.h"
 #include "service/console/login.h"
@@ -83,7 +82,27 @@ HttpResponse WrongMethod(const HttpRoute& route) {
   return WrongMethodResponse(route.path, allowed);
 }
 
+const api::Authenticator& AuthenticatorOf(const ListenerRules& rules, const front::Loop& loop) {
+  return rules.authenticator != nullptr ? *rules.authenticator : loop.authenticator();
+}
+
 }  // namespace
+
+Result<std::shared_ptr<const api::Caller>> AuthenticateRequest(const front::Loop& loop,
+                                                               const HttpCallOptions& options,
+                                                               const ClientInfo& client,
+                                                               const HttpRequest& request) {
+  api::Credentials credentials = front::ContextOf(client).certificate;
+  credentials.authorization = request.Field("authorization");
+  const std::string from_login = options.serves_console && credentials.authorization.empty()
+                                     ? console::AuthorizationOfLogin(request)
+                                     : std::string();
+  if (!from_login.empty()) {
+    credentials.authorization = from_login;
+  }
+  credentials.is_own_account = IsFromOwnAccount(client, request);
+  return AuthenticatorOf(options.listeners.at(client.listener), loop).Authenticate(credentials);
+}
 
 HttpCall::HttpCall(front::Loop& loop, const HttpCallOptions& options, WatchCounts& watches,
                    std::shared_ptr<Exchange> exchange)
@@ -105,19 +124,13 @@ HttpCall::~HttpCall() {
 void HttpCall::Answer(const HttpRequest& request) {
   route_ = kubernetes::IsKubernetesPath(request.path()) ? &kKubernetesRoute
                                                         : FindHttpRoute(request.path());
+  if (const std::optional<SiteRefusal> refusal = RefuseSite(request)) {
+    return Fail(refusal->error, refusal->status);
+  }
   if (const auto other = options_.other_routes.find(request.path());
       other != options_.other_routes.end()) {
     other->second(request, other_response_.emplace().Setter());
     return ReplyOrWait();
-  }
-  // A proxy passes on the Host of its own client. The exception gives a web page nothing to read
-  // but the RateLimit headers, since any page can send a GET to loopback anyway.
-  if (rules_.check_host && !client_.arrival.on_socket && !IsCheckPath(request.path()) &&
-      !net::IsLoopbackHost(request.Field("host"))) {
-    return Fail(InvalidArgument("host", "localhost or a loopback address",
-                                "this listener serves only local processes, so the Host header "
-                                "must be localhost or a loopback address"),
-                421);
   }
   if (options_.serves_console && console::IsConsolePath(request.path())) {
     return AnswerConsole(request);
@@ -133,11 +146,11 @@ void HttpCall::Answer(const HttpRequest& request) {
     return Reply(WrongMethod(*route_));
   }
   if (route_->kind == HttpRoute::Kind::kHealth) {
-    exchange_->MarkAuthenticated();  // A health check needs no identity.
+    exchange_->MarkHealthCheck();
     return Reply(HealthResponse(options_.check_health ? options_.check_health() : Status()));
   }
   if (route_->kind == HttpRoute::Kind::kReady) {
-    exchange_->MarkAuthenticated();
+    exchange_->MarkHealthCheck();
     return Reply(Readiness());
   }
   const Status welcome = Welcome(request, route_->verb);
@@ -145,6 +158,22 @@ void HttpCall::Answer(const HttpRequest& request) {
     return Fail(welcome.error());
   }
   route_->kind == HttpRoute::Kind::kLimit ? BeginLimit(request) : Begin(request);
+}
+
+// A browser adds a client certificate by itself, but no page can guess a token.
+std::optional<SiteRefusal> HttpCall::RefuseSite(const HttpRequest& request) const {
+  const bool is_open = authenticator().IsOpen() || loop().agent_hooks() != nullptr;
+  const bool uses_certificate =
+      authenticator().accepts_certificates() && request.Field("authorization").empty();
+  if (client_.arrival.on_socket || !(is_open || uses_certificate)) {
+    return std::nullopt;
+  }
+  using enum SiteRules::Route;
+  return RefuseOtherSite(request, {.route = IsCheckPath(request.path())              ? kForProxies
+                                            : console::IsConsolePath(request.path()) ? kPage
+                                                                                     : kApi,
+                                   .is_loopback = is_open && rules_.is_loopback,
+                                   .port = exchange_->client().server_port});
 }
 
 // The console's files are the same for everybody, so only the login needs an identity.
@@ -196,17 +225,15 @@ HttpResponse HttpCall::Readiness() const {
 
 Result<std::shared_ptr<const api::Caller>> HttpCall::Authenticate(
     const HttpRequest& request) const {
-  api::Credentials credentials = client_.certificate;
-  credentials.authorization = request.Field("authorization");
-  const std::string from_login = options_.serves_console && credentials.authorization.empty()
-                                     ? console::AuthorizationOfLogin(request)
-                                     : std::string();
-  if (!from_login.empty()) {
-    credentials.authorization = from_login;
+  if (request.is_body_refused) {
+    const auto caller = AuthenticateRequest(loop(), options_, exchange_->client(), request);
+    return caller.ok() ? BodyRefusedError() : caller.error();
   }
-  const api::Authenticator& authenticator =
-      rules_.authenticator != nullptr ? *rules_.authenticator : loop().authenticator();
-  return authenticator.Authenticate(credentials);
+  return AuthenticateRequest(loop(), options_, exchange_->client(), request);
+}
+
+const api::Authenticator& HttpCall::authenticator() const {
+  return AuthenticatorOf(rules_, loop());
 }
 
 Status HttpCall::Welcome(const HttpRequest& request, const char* verb) {
@@ -238,8 +265,9 @@ Status HttpCall::NameSender(const HttpRequest& request) {
     // middle of a request or a response.
     exchange_->DisableTimeouts();
   }
-  ActFor(std::make_shared<const engine::Sender>(engine::Sender{
-      caller_->authorization, client_.arrival.connection, client_.arrival.on_socket, *linger}));
+  ActFor(std::make_shared<const engine::Sender>(
+      engine::Sender{caller_->authorization, client_.arrival.connection, client_.arrival.on_socket,
+                     *linger, IsFromOwnAccount(exchange_->client(), request)}));
   return {};
 }
 

@@ -14,6 +14,7 @@
 #include "common/http/async_handler.h"
 #include "common/http/http_server.h"
 #include "common/http/problem.h"
+#include "common/http/request_origin.h"
 #include "service/front/call.h"
 #include "service/front/client_context.h"
 #include "service/front/http/http_routes.h"
@@ -32,9 +33,9 @@ inline constexpr ListenerId kHttp1Listener = 1;
 struct ListenerRules {
   // If this is null, the loop's authenticator applies.
   const api::Authenticator* authenticator = nullptr;
-  // Only requests that name this machine as their host: the listener is on loopback and asks nobody
-  // who he is, so a web page whose name leads to 127.0.0.1 must not get in.
-  bool check_host = false;
+  // Whether only loopback reaches the listener. If it asks for no credentials, it then accepts only
+  // requests that name this machine as their host.
+  bool is_loopback = false;
   std::size_t max_watches = 500;
 };
 
@@ -52,6 +53,12 @@ struct HttpCallOptions {
 
 // The number of open event streams on each listener of a front.
 using WatchCounts = std::array<std::atomic<std::size_t>, 2>;
+
+// Finds the caller of a request, of which it needs only the head.
+Result<std::shared_ptr<const api::Caller>> AuthenticateRequest(const front::Loop& loop,
+                                                               const HttpCallOptions& options,
+                                                               const ClientInfo& client,
+                                                               const HttpRequest& request);
 
 // It owns itself, and is deleted at the end of the turn in which its exchange closes.
 class HttpCall final : public front::Call, public ExchangeObserver {
@@ -87,6 +94,8 @@ class HttpCall final : public front::Call, public ExchangeObserver {
   // Sends the response of a handler in `other_routes`, or waits until it has one.
   void ReplyOrWait();
   HttpResponse Readiness() const;
+  std::optional<SiteRefusal> RefuseSite(const HttpRequest& request) const;
+  const api::Authenticator& authenticator() const;
   void AnswerConsole(const HttpRequest& request);
   Result<std::shared_ptr<const api::Caller>> Authenticate(const HttpRequest& request) const;
   // `verb` names the request in the audit log.

@@ -39,7 +39,7 @@ ServerOptions MakeServerOptions(const HttpLimits& limits) {
           .collects_responses = true};
 }
 
-// At an agent, an idle connection may hold locks, so none is evicted.
+// At an agent, an idle connection may hold locks, so none is evicted after its first request.
 std::vector<ListenerOptions> MakeListenerOptions(const HttpLimits& limits) {
   std::vector<ListenerOptions> listeners(2);
   listeners[kMainListener] = {.name = "grpc",
@@ -154,6 +154,11 @@ class HttpFront::Worker final : public RequestHandler {
     return kubernetes::IsKubernetesPath(PathOf(target))
                ? kubernetes::ErrorResponse(error, status)
                : RequestHandler::UnreadableRequest(status, error, target);
+  }
+  CredentialCheck CheckCredentials(const HttpRequest& head, const ClientInfo& client) override {
+    return AuthenticateRequest(loop_, options_.calls, client, head).ok()
+               ? CredentialCheck::kValid
+               : CredentialCheck::kInvalid;
   }
   bool requires_authentication() const override {
     return !loop_.authenticator().IsOpen() && loop_.agent_hooks() == nullptr;

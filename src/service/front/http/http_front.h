@@ -31,7 +31,7 @@ struct HttpLimits {
   std::size_t max_streams = 10'000;
   std::size_t header_bytes = std::size_t{16} * 1024;
   std::size_t body_bytes = std::size_t{64} * 1024;
-  Duration idle_timeout = Seconds(60);     // of a connection without a request
+  Duration idle_timeout = net::kHttpIdleTimeout;  // of a connection without a request
   Duration request_timeout = Seconds(10);  // to send a whole request, and to take a piece of answer
   // Where identities are required, the time until the first authenticated request.
   Duration auth_timeout = net::kAuthenticationTimeout;

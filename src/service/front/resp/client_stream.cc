@@ -15,6 +15,8 @@ namespace {
 
 constexpr std::size_t kInitialInputBytes = std::size_t{4} << 10U;
 constexpr std::size_t kReadAheadBytes = std::size_t{16} << 10U;
+// This estimates the memory of a stream and its handler, without their buffers.
+constexpr std::size_t kStreamBytes = std::size_t{4} << 10U;
 
 // An idle connection must not keep the memory of a large reply.
 void ClearAndShrink(std::string& buffer) {
@@ -35,6 +37,7 @@ ClientStream::ClientStream(Handler& handler, const Options& options, Poller& pol
       timeouts_(timeouts),
       released_(released),
       input_(kInitialInputBytes, '\0'),
+      eviction_(timeouts.limiter().Track(descriptor, kStreamBytes)),
       socket_(poller, descriptor, closed_event_) {
   if (!options.read_ahead) {
     socket_.StayOpenAtEndOfInput();
@@ -43,8 +46,24 @@ ClientStream::ClientStream(Handler& handler, const Options& options, Poller& pol
 
 void ClientStream::Start(std::unique_ptr<tls::ServerSession> tls) {
   tls_ = std::move(tls);
+  tls_bytes_ = tls_ != nullptr ? net::kTlsUnusedSessionBytes : 0;
   SetWaiting(waits_.handshake, tls_ != nullptr);
   Read();
+}
+
+void ClientStream::SetAwaitsAuthentication(bool is_waiting) {
+  if (!is_waiting && waits_.authentication.has_value()) {
+    eviction_.reset();
+  }
+  SetWaiting(waits_.authentication, is_waiting);
+}
+
+void ClientStream::ReportMemory() {
+  if (eviction_ != nullptr) {
+    const std::size_t encrypted = tls_ != nullptr ? tls_->outgoing().capacity() : 0;
+    eviction_->SetBytes(kStreamBytes + tls_bytes_ + encrypted + input_.capacity() +
+                        output_.capacity() + sending_.capacity());
+  }
 }
 
 void ClientStream::Read() {
@@ -62,15 +81,18 @@ void ClientStream::Read() {
     input_.resize(std::min(input_.size() + std::max(input_.size(), kReadAheadBytes),
                            RespParser::kCommandBytesMax + kReadAheadBytes));
   }
+  ReportMemory();
   reading_ = true;
   socket_.Read(std::span(input_).subspan(input_end_), read_event_);
 }
 
 void ClientStream::OnRead(bool ok) {
   reading_ = false;
+  const bool was_deferred = std::exchange(is_read_deferred_, false);
   const bool input_has_ended = socket_.received() == 0;
-  if (!ok || closed_ || (input_has_ended && waits_.closing.has_value())) {
+  if (!ok || closed_ || (input_has_ended && waits_.closing.has_value()) || is_evicted()) {
     Close();
+    std::string().swap(input_);  // The stream may live until the end of a long turn.
     return ReleaseIfDone();
   }
   if (waits_.closing.has_value()) {
@@ -78,6 +100,10 @@ void ClientStream::OnRead(bool ok) {
   }
   if (input_has_ended) {
     return HandleEndOfInput();
+  }
+  if (tls_ != nullptr && !has_answered_hello_ && !was_deferred) {
+    reading_ = is_read_deferred_ = true;
+    return poller_.Defer(read_event_);
   }
   if (!(tls_ == nullptr ? ReceivePlain() : ReceiveTls())) {
     return RejectClient();
@@ -120,7 +146,11 @@ bool ClientStream::ReceiveTls() {
   }
   // A step of a handshake takes as long as hundreds of commands.
   poller_.EndRunEarly();
+  // A step without a response has ended in the middle of a message.
+  tls_bytes_ = tls_->outgoing().empty() ? net::kTlsPartialMessageBytes : net::kTlsHandshakeBytes;
+  has_answered_hello_ = has_answered_hello_ || !tls_->outgoing().empty();
   if (tls_->is_established()) {
+    tls_bytes_ = net::kTlsSessionBytes;
     waits_.handshake.reset();
     handler_.OnTlsEstablished(*tls_);
     return true;
@@ -159,6 +189,9 @@ void ClientStream::ExecuteCommands() {
         return RejectInput(parser_.error());
       case RespParser::Result::kCommand:
         waits_.command.reset();
+        if (!waits_.authentication.has_value()) {
+          eviction_.reset();
+        }
         timeouts_disabled_ = options_.keep_after_first_command;
         stalled_ = handler_.MustWait(parser_.arguments());
         if (stalled_) {
@@ -213,6 +246,7 @@ bool ClientStream::WriteOutput() {
     sending_ = std::exchange(bytes, {}).substr(*sent);
     writing_ = true;
     SetWaiting(waits_.reading, true);
+    ReportMemory();
     socket_.WriteAll(sending_, written_event_);
     return false;
   }
@@ -287,7 +321,10 @@ void ClientStream::Close() {
   }
   const bool was_closing = std::exchange(closing_, true);
   handler_.OnDisconnect(
-      {input_.data() + input_begin_, was_closing ? 0 : input_end_ - input_begin_});
+      {input_.data() + input_begin_, was_closing || is_evicted() ? 0 : input_end_ - input_begin_});
+  if (is_read_deferred_) {
+    poller_.CancelDeferred(read_event_);
+  }
   SendCloseNotify();
   socket_.Close();
 }

@@ -50,7 +50,7 @@ class ClientStream {
     // Runs when a write has completed.
     virtual void OnOutputSent() {}
     // Runs once, when the stream closes. `unread` holds the commands that were received but not
-    // executed. It is empty after CloseAfterReplies.
+    // executed. It is empty after CloseAfterReplies or an eviction.
     virtual void OnDisconnect(std::string_view unread) = 0;
 
    protected:
@@ -109,8 +109,9 @@ class ClientStream {
   bool is_closed() const { return closed_; }
   std::string PeerAddress() const { return socket_.PeerAddress(); }
 
-  // Starts or stops the authentication timeout.
-  void SetAwaitsAuthentication(bool is_waiting) { SetWaiting(waits_.authentication, is_waiting); }
+  // Starts or stops the authentication timeout. A stream is evictable until that stops, or until
+  // its first command if it never starts.
+  void SetAwaitsAuthentication(bool is_waiting);
   // These two are for the TimeoutMonitor. waits() is empty if the stream must not time out.
   Waits waits() const { return closed_ || timeouts_disabled_ ? Waits() : waits_; }
   void CloseForTimeout(const char* code, const char* message);
@@ -118,6 +119,7 @@ class ClientStream {
  private:
   bool CanAcceptCommands() const { return !closing_ && handler_.CanAcceptCommands(); }
   bool MustSendOutputFirst() const { return !options_.read_ahead && unsent_bytes() > 0; }
+  bool is_evicted() const { return eviction_ != nullptr && eviction_->is_evicted(); }
   void Read();
   // These add the bytes of the last read to the input. They return false if they reject the client.
   bool ReceivePlain();
@@ -134,6 +136,8 @@ class ClientStream {
   void SendCloseNotify();
   void Linger();
   void SetWaiting(std::optional<BootTime>& since, bool is_waiting);
+  // Tells the limiter how much memory an evictable stream has.
+  void ReportMemory();
   void OnRead(bool ok);
   void OnWritten(bool ok);
   void OnSocketClosed(bool ok);
@@ -154,10 +158,15 @@ class ClientStream {
   std::string output_;
   std::string sending_;  // The write in flight refers to these bytes.
   Waits waits_;
+  std::unique_ptr<net::EvictionQueue::Entry>
+      eviction_;               // It is null unless the stream is evictable.
+  std::size_t tls_bytes_ = 0;  // This estimates the memory of `tls_`.
   bool timeouts_disabled_ = false;
   bool received_any_ = false;
   bool rejected_ = false;  // RejectClient has run.
   bool reading_ = false;
+  bool is_read_deferred_ = false;    // The poller has the completion of the last read.
+  bool has_answered_hello_ = false;  // The first, slow step of the TLS handshake is done.
   bool writing_ = false;
   bool stalled_ = false;  // The next command must wait for an earlier one.
   bool resumes_ = false;  // Buffered commands may be ready to execute.

@@ -39,9 +39,9 @@ void Poller::After(Duration time, rpc::Completion& done) {
 
 void Poller::RunOnce() {
   const std::int64_t millis =
-      !failed_.empty()  ? 0
-      : timers_.empty() ? -1
-                        : std::clamp<std::int64_t>(
+      !failed_.empty() || !deferred_.empty() ? 0
+      : timers_.empty()                      ? -1
+                                             : std::clamp<std::int64_t>(
                               ToMillis(timers_.begin()->first - Clock::now()) + 1, 0, 60'000);
   ends_early_ = false;
   int events = Poll(static_cast<int>(millis));
@@ -51,6 +51,18 @@ void Poller::RunOnce() {
   while (!timers_.empty() && timers_.begin()->first <= Clock::now()) {
     timers_.extract(timers_.begin()).mapped()->OnCompletion(true);
   }
+  if (!deferred_.empty()) {
+    rpc::Completion& newest = *deferred_.back();
+    deferred_.pop_back();
+    newest.OnCompletion(true);
+  }
+}
+
+void Poller::CancelDeferred(rpc::Completion& done) {
+  const auto found = std::ranges::find(deferred_, &done);
+  HF_CHECK(found != deferred_.end(), "the completion is deferred");
+  deferred_.erase(found);
+  failed_.push_back(&done);
 }
 
 int Poller::Poll(int millis) {

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <span>
@@ -32,6 +33,11 @@ class Poller {
   void Wake() const;
   // Runs `done` after `time`. A timer cannot be cancelled.
   void After(Duration time, rpc::Completion& done);
+  // Runs `done`, which is slow, at the end of a RunOnce. Each of those runs only the newest such
+  // completion, so that a burst of them delays neither the sockets nor a later one.
+  void Defer(rpc::Completion& done) { deferred_.push_back(&done); }
+  // Makes a deferred completion fail. This must be done for all of them before Drain.
+  void CancelDeferred(rpc::Completion& done);
   // Waits for an event or a timer, and runs all completions that are ready.
   void RunOnce();
   // Makes the current RunOnce return without polling again. A completion calls this after slow
@@ -50,6 +56,7 @@ class Poller {
   rpc::Completion& on_wake_;
   std::multimap<Clock::time_point, rpc::Completion*> timers_;
   std::vector<rpc::Completion*> failed_;
+  std::deque<rpc::Completion*> deferred_;
   bool ends_early_ = false;
 };
 

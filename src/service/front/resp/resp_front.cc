@@ -1,5 +1,6 @@
 #include "service/front/resp/resp_front.h"
 
+#include <limits>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -24,11 +25,13 @@ class RespFront final : public front::FrontHandle {
         extras_(std::move(extras)),
         tls_(tls),
         limiter_({.listener = "resp",
+                  .max_connections = context.max_calls,
+                  .count_open = [this] { return loop_.counters().calls; },
                   .refusal = [this](const std::string& reason) { return Refusal(reason); }}),
         timeouts_(timeouts, context.clock, poller_, limiter_),
         mailbox_(std::make_shared<front::Mailbox>([this] { poller_.Wake(); })),
         loop_(context.runner, context.clock, context.authenticator, context.audit, mailbox_,
-              {.max_calls = context.max_calls,
+              {.max_calls = std::numeric_limits<std::size_t>::max(),
                .telemetry = context.telemetry,
                .quota = context.quota,
                .agent_hooks = context.agent_hooks}) {
@@ -92,13 +95,16 @@ class RespFront final : public front::FrontHandle {
   void OnBudgetCheck(bool /*ok*/) { checks_budget_ = false; }
 
   // A TLS client is not told the reason, because that would take a handshake.
-  std::string Refusal(const std::string& reason) const {
+  std::string Refusal(const std::string& reason) {
+    if (loop_.counters().calls >= context_.max_calls) {
+      loop_.RecordTurnedAway();
+    }
     const ErrorCode code = loop_.stopping() ? ErrorCode::kUnavailable : ErrorCode::kOverloaded;
     return tls_ != nullptr ? std::string() : ConnectionRefusal(reason, code);
   }
 
-  // A connection counts as one open call, also during its handshake. Returns false if it is refused
-  // for that.
+  // A connection counts as one open call, also during its handshake. The limiter bounds these,
+  // because it can evict one. Returns false if the connection is refused.
   bool Serve(const front::AcceptedConnection& arrival) {
     if (const Status admitted = loop_.Admit(); !admitted.ok()) {
       limiter_.Refuse(arrival.descriptor, admitted.error().message);

@@ -33,6 +33,7 @@ class TimeoutMonitor {
   BootTime Watch(ClientStream& stream);
   // Must be called before a stream is destroyed.
   void Forget(ClientStream& stream) { watched_.erase(&stream); }
+  const net::ConnectionLimiter& limiter() const { return limiter_; }
 
  private:
   void OnTimer(bool ok);
