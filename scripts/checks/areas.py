@@ -84,13 +84,17 @@ AREAS = (
     Area("the lock core", r"src/service/(core|engine)/",
          "integration_(server|library) e2e.(verbs|verify|restore|cluster|request_id|clock|vanished)$ sim.mixed "
          "sim.(traces|planted|seeds) e2e.faults e2e.cluster_faults_locks scenario model$ trial_part", EVERYTHING),
-    Area("access control and TLS", r"src/(service/rights|common/(auth|tls))/",
-         "e2e.(.*_)?(access|identities|rights|security|rotation|revocation|tls)", EVERYTHING),
+    Area("access control and TLS",
+         r"src/(service/rights/|common/(auth/|tls/|base/(text|token)_file|net/socket_owner|http/request_origin))",
+         "e2e.(.*_)?(access|identities|rights|security|rotation|revocation|tls) e2e.(local_accounts|unlisted_callers)",
+         EVERYTHING),
+    Area("limits on connections", r"src/common/(net/|grpc/grpc_listener)",
+         "e2e.(unauthenticated_flood|shortage_|reserve|idle_connections)", EVERYTHING),
     Area("metrics and alerts", r"src/(service/observe|common/metrics)/|deploy/(prometheus|grafana)/|tests/alerts/",
          "e2e.(.*metrics|audit|alerts|manual_reference)", "locks"),
     Area("HTTP and gRPC", r"src/(common/(http|grpc)|service/front/grpc)/",
          "e2e.(grpc_protocol|http|reserve|one_address|front_threads|cluster_drain|agent_envoy|orders_api) "
-         "integration_server",
+         "integration_server e2e.unauthenticated_flood",
          EVERYTHING),
     Area("the server", r"src/service/|proto/",
          "integration_s e2e.(http|openapi|bad_input|config|one_address|rights_paths|cluster$|exit|shortage_server) "

@@ -60,6 +60,8 @@ Status CheckOptions(const GuardOptions& options) {
     return InvalidArgument(net::HasPort(options.listen) ? "control" : "listen", "HOST:PORT",
                            "the address has no port");
   }
+  HF_RETURN_IF_ERROR(net::CheckOpenListener("listen", options.listen, options.insecure));
+  HF_RETURN_IF_ERROR(net::CheckOpenListener("control", options.control, options.insecure));
   if (options.upstream_limit < Millis(100) || options.upstream_limit > Seconds(3600)) {
     return InvalidArgument("upstream-limit", "100ms to 1h",
                            "the upstream time limit is out of range");
@@ -155,7 +157,8 @@ class Guard final : public AdmissionController {
   BootTime next_warning_at_{};
   std::list<net::ConnectionLimiter> limiters_;
   const std::unique_ptr<EventLoop> loop_ = EventLoop::Create();
-  // There is one list for each listener.
+  // These have one element for each listener.
+  std::array<http::SiteRules, 2> site_rules_;
   std::array<std::list<ProxyConnection>, 2> connections_;
   TaskGroup tasks_;
 };
@@ -176,12 +179,15 @@ Result<std::string> Guard::Listen(const std::string& address, const Upstream* up
             ++refused_connections_;
             return ConnectionRefusal(reason);
           }});
-  const Result<int> port =
-      loop_->Listen(address, limiter,
-                    [this, upstream, &connections, &limiter](std::unique_ptr<AsyncSocket> socket) {
-                      connections.emplace_back(*loop_, *this, upstream, limiter, std::move(socket));
-                    });
-  return port.ok() ? Result<std::string>(net::WithPort(address, *port)) : port.error();
+  http::SiteRules& site_rules = site_rules_.at(is_proxy ? 0 : 1);
+  site_rules = {.route = http::SiteRules::Route::kForProxies,
+                .is_loopback = net::IsLoopback(address)};
+  const auto serve = [this, upstream, &connections, &limiter,
+                      &site_rules](std::unique_ptr<AsyncSocket> socket) {
+    connections.emplace_back(*loop_, *this, upstream, limiter, site_rules, std::move(socket));
+  };
+  HF_ASSIGN_OR_RETURN(site_rules.port, loop_->Listen(address, limiter, serve));
+  return net::WithPort(address, site_rules.port);
 }
 
 Status Guard::Run(const std::stop_token& stop) {

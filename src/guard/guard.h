@@ -15,7 +15,8 @@ struct GuardOptions {
   std::string listen = "127.0.0.1:7460";
   // This is http://HOST[:PORT]. If it is empty, the guard serves only the control listener.
   std::string upstream;
-  std::string control;  // If set, this HOST:PORT serves /check, /metrics, /healthz and /readyz.
+  std::string control;    // If set, this HOST:PORT serves /check, /metrics, /healthz and /readyz.
+  bool insecure = false;  // Allows both listeners on addresses that other machines can reach.
   std::string data_directory = "holdfast-guard";
   // This request header carries the fence, TOKEN@LOCK.
   std::string header = "Holdfast-Fence";

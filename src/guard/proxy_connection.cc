@@ -75,6 +75,18 @@ std::string ProblemBody(const Problem& problem) {
   return http::ProblemJson(body) + '\n';
 }
 
+// On a reachable address, the guard may stand before a service that is meant for browsers. That
+// service then decides which sites may use it.
+std::optional<Problem> RefuseSite(const MessageHead& head, const http::SiteRules& rules) {
+  if (!rules.is_loopback) {
+    return std::nullopt;
+  }
+  return http::RefuseOtherSite(head.fields, head.keep_alive, rules)
+      .transform([](const http::SiteRefusal& refusal) {
+        return Problem{refusal.status, "OTHER_SITE", refusal.error.message};
+      });
+}
+
 }  // namespace
 
 std::string ConnectionRefusal(const std::string& reason) {
@@ -86,11 +98,13 @@ std::string ConnectionRefusal(const std::string& reason) {
 
 ProxyConnection::ProxyConnection(EventLoop& loop, AdmissionController& controller,
                                  const Upstream* upstream, const net::ConnectionLimiter& limiter,
+                                 const http::SiteRules& site_rules,
                                  std::unique_ptr<AsyncSocket> client)
     : loop_(loop),
       controller_(controller),
       upstream_(upstream),
       limiter_(limiter),
+      site_rules_(site_rules),
       client_(std::move(client)),
       peer_(client_->PeerAddress()),
       eviction_(limiter.Track(client_->descriptor(), kConnectionBytes)),
@@ -173,6 +187,8 @@ Task<> ProxyConnection::Serve() {
           "the request must be HTTP/1.1, with a path as its target and at most 32 KiB of headers"};
       request_->head.keep_alive = false;
       keep_open = co_await Refuse(problem);
+    } else if (const std::optional<Problem> refusal = RefuseSite(request_->head, site_rules_)) {
+      keep_open = co_await Refuse(*refusal);
     } else if (upstream_ == nullptr) {
       keep_open = co_await HandleControlRequest();
     } else {

@@ -2,6 +2,7 @@
 // each admitted request to the upstream service and the response back.
 #pragma once
 
+#include "common/http/request_origin.h"
 #include "guard/guard.h"
 #include "guard/message_parser.h"
 #include "guard/wire.h"
@@ -56,7 +57,8 @@ class ProxyConnection {
  public:
   // Starts to serve the client. `upstream` is null for a connection of the control listener.
   ProxyConnection(EventLoop& loop, AdmissionController& controller, const Upstream* upstream,
-                  const net::ConnectionLimiter& limiter, std::unique_ptr<AsyncSocket> client);
+                  const net::ConnectionLimiter& limiter, const http::SiteRules& site_rules,
+                  std::unique_ptr<AsyncSocket> client);
 
   ~ProxyConnection();
   ProxyConnection(const ProxyConnection&) = delete;
@@ -91,6 +93,7 @@ class ProxyConnection {
   AdmissionController& controller_;
   const Upstream* const upstream_;
   const net::ConnectionLimiter& limiter_;
+  const http::SiteRules site_rules_;
   const std::unique_ptr<AsyncSocket> client_;
   const std::string peer_;
   // The connection is evictable until the head of its first request has arrived.

@@ -115,6 +115,9 @@ Status CheckSettings(const AgentSettings& s) {
        core::CheckRange(s.grace.value_or(Duration{}), Duration{}, Seconds(3600), "grace"),
        CheckListener(s, "grpc", s.grpc.listen),
        CheckListener(s, "resp", s.resp),
+       net::CheckOpenListener("http", s.http.value_or(""), s.insecure),
+       net::CheckOpenListener("grpc", s.grpc.listen, s.insecure),
+       net::CheckOpenListener("resp", s.resp, s.insecure),
        CheckQuota(s)});
 }
 
@@ -253,7 +256,8 @@ Status Daemon::StartSessions(AgentSocket socket) {
   options.proxy.has_credential = !service.token.empty() || !service.tls_cert_file.empty();
   options.credential = {service.tls,
                         {service.tls_cert_file, service.tls_key_file, service.tls_ca_file},
-                        cli::TokenSourceOf(connection_)};
+                        cli::TokenSourceOf(connection_),
+                        service.allow_cleartext_token};
   options.sessions_file = StateFilePath("sessions");
   options.grpc = shared(grpc_listen_);
   options.http = shared(http_listen_);

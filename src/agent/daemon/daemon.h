@@ -33,6 +33,7 @@ struct AgentSettings {
   std::vector<std::string> global_endpoints;
   std::optional<std::string> http;
   std::string resp;
+  bool insecure = false;
   std::vector<std::string> pool_regions;
   std::string state_directory;
   std::string name;

@@ -115,7 +115,7 @@ Status SessionServer::StartFronts(SessionServerOptions& options) {
   }
   http.calls.check_health = options.http_api.check_health;
   http.calls.check_ready = options.http_api.check_ready;
-  http.calls.listeners[http::kHttp1Listener].check_host = true;
+  http.calls.listeners[http::kHttp1Listener].is_loopback = true;
   http.limits.max_connections = kConnectionsMax;
   http.limits.max_http1_connections = kConnectionsMax;
   // The kernel reports when a local process ends, and one that is paused must not seem to be gone.

@@ -45,8 +45,8 @@ struct Routes {
 struct Identity {
   std::string authorization;  // Empty for the agent's own credential.
   std::string principal;      // From the latest handshake. Empty until the first one succeeds.
-  // From the latest handshake. The agent never denies a request itself. It uses the rights to avoid
-  // answering one that the service would deny.
+  // From the latest handshake. The agent leaves it to the service to enforce these rights. It uses
+  // them to avoid answering a request that the service would deny.
   auth::Caller rights;
   std::uint32_t node_level = 0;  // From the latest handshake, as in relay::Welcome.
   bool up = false;

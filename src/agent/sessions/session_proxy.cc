@@ -17,6 +17,19 @@ namespace {
 constexpr Duration kHeartbeatInterval = Millis(250);
 constexpr Duration kPauseWarningThreshold = Seconds(2);
 
+// A server without identities ignores tokens, and sees only the agent's account. The agent must not
+// lend that account's rights to the others.
+Status CheckAccount(const Identity& identity, const engine::Sender& sender,
+                    const engine::Request& request) {
+  if (sender.is_own_account || identity.principal != auth::kAnonymous ||
+      auth::AccessOf(request) != auth::Access::kAdmin) {
+    return {};
+  }
+  auth::Caller caller = identity.rights;
+  caller.is_other_account = true;
+  return auth::NotAdministratorError(caller);
+}
+
 // Calls the first handler that takes this request. If none does, the program does not compile.
 template <typename Body, typename First, typename... Rest>
 Disposition HandleBy(const RequestContext& context, const Body& body, First& first, Rest&... rest) {
@@ -146,6 +159,9 @@ Disposition SessionProxy::HandleRequest(PendingRequest& pending) {
   if (identity->IsRejected()) {
     // Once a new attempt to connect is due, the request waits for its result.
     return now < identity->dial_time ? fail(*identity->error) : Disposition::kDeferred;
+  }
+  if (const Status allowed = CheckAccount(*identity, sender, pending.request); !allowed.ok()) {
+    return fail(allowed.error());
   }
   const std::string* scope =
       std::visit([](const auto& any) { return core::ScopeOf(any); }, pending.request);

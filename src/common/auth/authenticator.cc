@@ -1,16 +1,21 @@
 #include "common/auth/authenticator.h"
 
 #include <algorithm>
+#include <mutex>
+#include <set>
 #include <utility>
 
 #include "common/auth/token_hash.h"
 #include "common/base/errors.h"
+#include "common/base/log.h"
 #include "common/base/status_macros.h"
 
 namespace holdfast::auth {
 namespace {
 
 constexpr std::string_view kBearer = "bearer ";
+// Further names are refused without a line in the log, so that memory stays bounded.
+constexpr std::size_t kRefusedNamesMax = 10'000;
 
 bool HasBearerToken(std::string_view authorization) {
   const auto same = [](char expected, char given) {
@@ -22,20 +27,30 @@ bool HasBearerToken(std::string_view authorization) {
 
 }  // namespace
 
-Authenticator::Authenticator(AuthenticatorOptions options, std::shared_ptr<Directory> directory)
-    : options_(std::move(options)), directory_(std::move(directory)) {
+struct Authenticator::RefusedNames {
+  std::mutex mutex;
+  std::set<std::string> names;
+};
+
+Authenticator::Authenticator(AuthenticatorOptions options, std::shared_ptr<Directory> directory,
+                             std::shared_ptr<RefusedNames> refused_names)
+    : options_(std::move(options)),
+      directory_(std::move(directory)),
+      refused_names_(std::move(refused_names)) {
   if (options_.identities.empty() && !options_.client_certificates && !options_.passes_on) {
-    const Role role = options_.loopback ? Role::kAdmin : Role::kUser;
-    Caller anonymous{std::string(kAnonymous), role, {}, {}};
-    anonymous.any_address = options_.anonymous_any_address;
-    anonymous_ = std::make_shared<const Caller>(anonymous);
-    anonymous.role = options_.local_admin ? Role::kAdmin : role;
-    local_ = std::make_shared<const Caller>(std::move(anonymous));
+    // Both have the same principal, because it is part of the keys under which requests are stored.
+    Caller caller{std::string(kAnonymous), Role::kAdmin, {}, {}};
+    caller.any_address = options_.anonymous_any_address;
+    administrator_ = std::make_shared<const Caller>(caller);
+    caller.role = Role::kUser;
+    caller.is_other_account = options_.loopback;
+    anonymous_ = std::make_shared<const Caller>(std::move(caller));
   }
 }
 
 Result<Authenticator> Authenticator::Create(const AuthenticatorOptions& options) {
-  Authenticator authenticator(options, std::make_shared<Directory>());
+  Authenticator authenticator(options, std::make_shared<Directory>(),
+                              std::make_shared<RefusedNames>());
   Status problem;
   HF_RETURN_IF_ERROR(authenticator.Load(options.identities, problem));
   HF_RETURN_IF_ERROR(options.awaits_tokens ? Status() : problem);
@@ -45,7 +60,7 @@ Result<Authenticator> Authenticator::Create(const AuthenticatorOptions& options)
 Authenticator Authenticator::ForListener(bool loopback) const {
   AuthenticatorOptions options = options_;
   options.loopback = loopback;
-  return {std::move(options), directory_};
+  return {std::move(options), directory_, refused_names_};
 }
 
 Status Authenticator::Reload() {
@@ -83,10 +98,17 @@ Result<std::shared_ptr<const Caller>> Authenticator::Authenticate(
     return std::make_shared<const Caller>(std::move(caller));
   }
   if (IsOpen()) {
-    return credentials.is_local ? local_ : anonymous_;
+    // A sidecar or a tunnel can make remote clients of a reachable listener look like local ones.
+    const bool is_administrator = (options_.loopback && credentials.is_own_account) ||
+                                  (options_.local_admin && credentials.is_local);
+    return is_administrator ? administrator_ : anonymous_;
   }
   if (HasBearerToken(credentials.authorization)) {
-    return directory_->FindByToken(HashOfToken(credentials.authorization.substr(kBearer.size())));
+    const std::string_view token = credentials.authorization.substr(kBearer.size());
+    if (IsCommentOrRuler(token)) {
+      return UnauthenticatedError("a token needs a letter or digit, and cannot begin with #");
+    }
+    return directory_->FindByToken(HashOfToken(token));
   }
   if (!credentials.authorization.empty()) {
     return UnauthenticatedError("the authorization header is not of the form: Bearer TOKEN");
@@ -102,7 +124,21 @@ Result<std::shared_ptr<const Caller>> Authenticator::Authenticate(
     return UnauthenticatedError(
         "the client certificate has no usable name: it needs one SAN URI or a common name");
   }
-  return directory_->FindByName(name, !options_.requires_identity);
+  return AuthenticateCertificate(name);
+}
+
+Result<std::shared_ptr<const Caller>> Authenticator::AuthenticateCertificate(
+    const std::string& name) const {
+  Directory::Found found = directory_->FindByName(name, !options_.requires_identity);
+  if (!found.ok() && found.error().code == ErrorCode::kUnauthenticated) {
+    const std::lock_guard lock(refused_names_->mutex);
+    std::set<std::string>& names = refused_names_->names;
+    if (names.size() < kRefusedNamesMax && names.insert(name).second) {
+      log::Warning("refused a client certificate name={} error=\"{}\"", name,
+                   found.error().message);
+    }
+  }
+  return found;
 }
 
 }  // namespace holdfast::auth

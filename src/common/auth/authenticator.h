@@ -1,6 +1,7 @@
 // Finds out who a caller is. A caller is either an identity with a bearer token, or the subject of
 // a TLS client certificate (its one SAN URI, or else its common name). If neither is configured,
-// every caller is `anonymous`. A wrong token is always refused, never ignored.
+// every caller is `anonymous`, and only root and the program's own account are administrators. A
+// wrong token is always refused, never ignored.
 #pragma once
 
 #include <functional>
@@ -22,18 +23,22 @@ struct Credentials {
   std::string_view authorization;             // The Authorization header, or empty.
   std::vector<std::string> certificate_uris;  // The SAN URIs of a verified client certificate.
   std::string certificate_name;               // The common name of that certificate.
-  bool is_local = false;  // The client has this machine's loopback address. See `local_admin`.
+  // Whether root or this program's own account has sent the request, without a proxy.
+  bool is_own_account = false;
+  // Whether the request qualifies for AuthenticatorOptions::local_admin.
+  bool is_local = false;
 };
 
 struct AuthenticatorOptions {
   std::vector<Identity> identities;
-  bool client_certificates = false;  // Whether the listener verifies client certificates.
-  bool loopback = true;              // Anonymous callers of a loopback listener are administrators.
-  bool passes_on = false;            // An agent admits everybody and lets the service decide.
+  bool client_certificates = false;    // Whether the listener verifies client certificates.
+  bool loopback = true;                // Elsewhere, every anonymous caller is a user.
+  bool passes_on = false;              // An agent admits everybody and lets the service decide.
   bool anonymous_any_address = false;  // The value of `any_address` for anonymous callers.
   bool local_admin = false;  // Anonymous callers whose credentials are local are administrators.
-  bool requires_identity = false;  // Whether a certificate is refused if no identity has its name.
-  bool awaits_tokens = false;      // Whether Create accepts token files that cannot be read.
+  // Whether a certificate is refused if there are identities, and none of them has its name.
+  bool requires_identity = true;
+  bool awaits_tokens = false;  // Whether Create accepts token files that cannot be read.
   // It runs whenever the token files have been read. See TokenMemory::Apply.
   std::function<std::vector<std::string>(std::vector<KnownIdentity>&)> remove_revoked = {};
 };
@@ -57,23 +62,26 @@ class Authenticator {
   // Whether every caller is anonymous, so that credentials need not be checked. This never changes.
   bool IsOpen() const { return anonymous_ != nullptr; }
 
-  // Whether Credentials::is_local has an effect. This never changes.
-  bool admits_local_admin() const { return options_.local_admin; }
-
   // Fails with kUnauthenticated if a credential is missing or wrong, and with kUnavailable if this
   // node cannot tell.
   Result<std::shared_ptr<const Caller>> Authenticate(const Credentials& credentials) const;
 
  private:
-  Authenticator(AuthenticatorOptions options, std::shared_ptr<Directory> directory);
+  // The names of the certificates whose refusal has been logged.
+  struct RefusedNames;
+
+  Authenticator(AuthenticatorOptions options, std::shared_ptr<Directory> directory,
+                std::shared_ptr<RefusedNames> refused_names);
   // It fails only if nothing has changed. `problem` names a token file that cannot be read.
   Status Load(std::vector<Identity> tables, Status& problem);
+  Result<std::shared_ptr<const Caller>> AuthenticateCertificate(const std::string& name) const;
 
   AuthenticatorOptions options_;
   std::shared_ptr<Directory> directory_;
-  std::vector<KnownIdentity> loaded_;        // What the files had when they were last readable.
-  std::shared_ptr<const Caller> anonymous_;  // It is null if callers must authenticate.
-  std::shared_ptr<const Caller> local_;      // It is set whenever `anonymous_` is.
+  std::shared_ptr<RefusedNames> refused_names_;
+  std::vector<KnownIdentity> loaded_;            // What the files had when they were last readable.
+  std::shared_ptr<const Caller> anonymous_;      // It is null if callers must authenticate.
+  std::shared_ptr<const Caller> administrator_;  // It is set whenever `anonymous_` is.
 };
 
 }  // namespace holdfast::auth

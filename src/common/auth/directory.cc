@@ -52,8 +52,9 @@ Directory::Found Directory::FindByName(const std::string& name, bool admits_unkn
     return found->second.caller != nullptr ? Found(found->second.caller)
                                            : Refuse("the identity " + name + " was removed");
   }
-  if (!admits_unknown) {
-    return Refuse("there is no identity " + name);
+  if (!admits_unknown && !(file_names_.empty() && log_names_.empty())) {
+    return Refuse("there is no identity " + name +
+                  ": add it, or set tls.require_identity = false to admit every certificate");
   }
   has_admitted_unknown_ = true;
   return std::make_shared<const Caller>(

@@ -43,7 +43,8 @@ class Directory {
   using Found = Result<std::shared_ptr<const Caller>>;
 
   // These fail with kUnauthenticated, or with kUnavailable if the log may know better. A name that
-  // no identity has is a user of all namespaces if `admits_unknown` is set.
+  // no identity has is a user of all namespaces if `admits_unknown` is set, or if there is no
+  // identity at all.
   Found FindByToken(const TokenHash& token) const;
   Found FindByName(const std::string& name, bool admits_unknown) const;
   // Fails with kUnavailable while the caller's rights may be out of date.

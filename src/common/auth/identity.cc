@@ -120,7 +120,8 @@ Error NotAdministratorError(const Caller& caller) {
   if (caller.is_other_account) {
     message +=
         ": without identities, only root and the server's own account are, and not through a "
-        "proxy; use sudo, or add an [[identity]] to the server's configuration and send its token";
+        "proxy or another account's agent; use sudo at the server's own address, or add an "
+        "[[identity]] to the server's configuration and send its token";
   } else if (caller.principal == kAnonymous) {
     message += ": add an [[identity]] to the server's configuration, and send its token";
   }

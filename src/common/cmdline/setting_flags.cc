@@ -30,7 +30,7 @@ void SettingFlags::AddFlag(Verb& verb, const settings::Setting& setting, const s
   Value& value = values_.emplace_back();
   value.key = key;
   if (setting.kind == settings::Setting::Kind::kBoolean) {
-    verb.Flag(flag.c_str(), value.is_set, help.c_str());
+    verb.Flag(flag.c_str(), value.is_on, help.c_str());
   } else if (setting.kind == settings::Setting::Kind::kList) {
     verb.Texts(flag.c_str(), value.texts, help.c_str());
   } else if (IsPathSetting(key)) {
@@ -43,8 +43,10 @@ void SettingFlags::AddFlag(Verb& verb, const settings::Setting& setting, const s
 std::vector<std::pair<std::string, std::string>> SettingFlags::Given() const {
   std::vector<std::pair<std::string, std::string>> given;
   for (const Value& value : values_) {
-    if (value.is_set || value.text.has_value()) {
-      given.emplace_back(value.key, value.text.value_or("true"));
+    if (value.is_on.has_value()) {
+      given.emplace_back(value.key, *value.is_on ? "true" : "false");
+    } else if (value.text.has_value()) {
+      given.emplace_back(value.key, *value.text);
     } else if (!value.texts.empty()) {
       given.emplace_back(value.key, "");
     }

@@ -32,7 +32,7 @@ class SettingFlags {
     std::string key;
     std::optional<std::string> text;
     std::vector<std::string> texts;  // The values of a list.
-    bool is_set = false;             // A boolean flag has no text.
+    std::optional<bool> is_on;       // A boolean flag needs no text, but takes =false.
   };
 
   void AddFlag(Verb& verb, const settings::Setting& setting, const std::string& key,

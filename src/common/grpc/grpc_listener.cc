@@ -21,6 +21,7 @@
 #include "common/base/check.h"
 #include "common/base/percent_decode.h"
 #include "common/net/listen.h"
+#include "common/net/socket_owner.h"
 
 namespace holdfast::net {
 namespace {
@@ -186,6 +187,10 @@ void GrpcListener::OnCall(std::string_view peer) {
 }
 
 void GrpcListener::OnAccepted(int listening_socket, int descriptor) {
+  if (options_.requires_own_account && !IsOwnAccount(descriptor)) {
+    return limiter_.Refuse(descriptor,
+                           "without TLS, only root and this program's own account may connect");
+  }
   {
     Connection connection{SocketReference(descriptor), PeerOfSocket(descriptor),
                           limiter_.Track(descriptor, kGrpcConnectionBytes)};

@@ -43,6 +43,8 @@ class GrpcListener {
     // this to its keepalive timeout.
     Duration send_timeout = Seconds(20);
     std::size_t max_connections = std::numeric_limits<std::size_t>::max();
+    // Refuses every connection that neither root nor this program's own account has opened.
+    bool requires_own_account = false;
   };
 
   explicit GrpcListener(Options options);

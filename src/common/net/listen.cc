@@ -12,6 +12,7 @@
 
 #include "common/base/errors.h"
 #include "common/base/file_descriptor.h"
+#include "common/base/text.h"
 
 namespace holdfast::net {
 
@@ -89,7 +90,20 @@ bool IsLoopback(std::string_view listen) {
 bool IsLoopbackHost(std::string_view host) {
   const std::size_t bracket = host.find(']');
   const bool has_port = host.find(':', bracket == std::string::npos ? 0 : bracket) != host.npos;
-  return host.empty() || IsLoopback(std::string(host) + (has_port ? "" : ":80"));
+  const std::string address = Lower(host) + (has_port ? "" : ":80");
+  // Browsers resolve the subdomains of localhost themselves (RFC 6761).
+  return host.empty() || IsLoopback(address) ||
+         std::string_view(address).substr(0, address.rfind(':')).ends_with(".localhost");
+}
+
+Status CheckOpenListener(const char* flag, const std::string& address, bool insecure) {
+  if (insecure || !HasPort(address) || IsLoopback(address)) {
+    return {};
+  }
+  return InvalidArgument(flag, "a loopback address, or --insecure",
+                         "other machines can reach " + address +
+                             ", which has neither TLS nor authentication: use a loopback address, "
+                             "or --insecure if that is intended");
 }
 
 bool HasPort(const std::string& address) {

@@ -24,6 +24,11 @@ bool IsLoopback(std::string_view listen);
 // refuse every other name.
 bool IsLoopbackHost(std::string_view host);
 
+// For a listener that has neither TLS nor authentication. Fails if other machines can reach the
+// address, unless the user has passed --insecure. `flag` is the name of the address's flag, without
+// dashes. An empty or malformed address is left to Listen.
+Status CheckOpenListener(const char* flag, const std::string& address, bool insecure);
+
 // Returns whether the address ends in a colon and a number up to 65535.
 bool HasPort(const std::string& address);
 

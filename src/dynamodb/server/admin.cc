@@ -18,6 +18,7 @@
 #include "common/base/value_text.h"
 #include "common/http/monitoring.h"
 #include "common/http/problem.h"
+#include "common/http/request_origin.h"
 #include "common/json/reader/reader.h"
 #include "dynamodb/protocol/request_json.h"
 #include "dynamodb/server/front.h"
@@ -270,6 +271,11 @@ constexpr std::array<Route, 13> kRoutes = {{
     {"POST", "streams/trim", InjectStreamFault<items::StreamFault::Kind::kTrim>},
 }};
 
+bool IsFromThisMachine(const http::Exchange& exchange) {
+  const std::string& address = exchange.client().address;
+  return address == "::1" || address.starts_with("127.");
+}
+
 // Returns whether the client may use the admin API, and sends an error response if not.
 bool IsAllowed(const AdminRequest& admin) {
   const http::HttpRequest& request = admin.exchange->request();
@@ -283,10 +289,12 @@ bool IsAllowed(const AdminRequest& admin) {
       admin.RespondWithError(401, "send the secret of an access key: Authorization: Bearer SECRET");
       return false;
     }
-  } else if (!admin.exchange->client().is_local) {
+  } else if (!http::IsFromOwnAccount(admin.exchange->client(), request) &&
+             !(request.path() == http::kMetricsPath && IsFromThisMachine(*admin.exchange))) {
     admin.RespondWithError(403,
-                           "the admin API needs an access key for requests from other machines: "
-                           "start the server with --access-key");
+                           "without an access key, only root and the server's own account may use "
+                           "the admin API, and not through a proxy: use sudo, or start the server "
+                           "with --access-key");
     return false;
   }
   admin.exchange->MarkAuthenticated();

@@ -185,7 +185,7 @@ class Client {
 };
 
 std::string Request(const std::string& operation, const std::string& body = "{}") {
-  return "POST / HTTP/1.1\r\nHost: h\r\nContent-Type: application/x-amz-json-1.0\r\n"
+  return "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-amz-json-1.0\r\n"
          "X-Amz-Target: DynamoDB_20120810." +
          operation +
          "\r\nX-Amz-Date: 20261222T110000Z\r\n"
@@ -195,7 +195,7 @@ std::string Request(const std::string& operation, const std::string& body = "{}"
 }
 std::string Admin(const std::string& method, const std::string& path, const std::string& body = {},
                   const std::string& fields = {}) {
-  return method + " /admin/" + path + " HTTP/1.1\r\nHost: h\r\n" + fields +
+  return method + " /admin/" + path + " HTTP/1.1\r\nHost: localhost\r\n" + fields +
          (body.empty() ? "" : "Content-Type: application/json\r\n") +
          "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
 }

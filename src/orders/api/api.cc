@@ -1,6 +1,7 @@
 // The route table, the access rules, and the formatting of responses and errors.
 #include "orders/api/api.h"
 
+#include <algorithm>
 #include <array>
 
 #include <fmt/core.h>
@@ -204,16 +205,27 @@ http::HttpResponse RespondWithoutRoute(std::string_view path) {
   return response;
 }
 
+// Returns whether a shop's checkout needs the route, to place an order and to learn what became of
+// it. No such route lists customers, pays money back or changes the stock by itself.
+bool IsForCheckout(const Route& route) {
+  constexpr std::array kKinds = {Kind::kBuy,     Kind::kReserve, Kind::kConfirm,
+                                 Kind::kRelease, Kind::kExtend,  Kind::kChange};
+  constexpr std::array kReads = {kGetOperation, kGetOrder,  kGetEntry,   kGetItems,
+                                 kGetItem,      kGetStatus, kGetMetrics, kGetPage};
+  return route.handler == kPostOperation ? std::ranges::contains(kKinds, route.kind)
+                                         : std::ranges::contains(kReads, route.handler);
+}
+
 Status CheckRights(const Route& route, const auth::Caller& caller) {
   const bool permitted =
       route.audience == For::kAll || caller.role == auth::Role::kAdmin ||
       route.audience == (caller.role == auth::Role::kUser ? For::kUsers : For::kReaders);
-  if (!permitted) {
-    return PermissionDeniedError(caller.principal + (route.audience == For::kUsers
-                                                         ? " has read-only access"
-                                                         : " is not an administrator"));
+  if (!permitted && route.audience == For::kUsers) {
+    return PermissionDeniedError(caller.principal + " has read-only access");
   }
-  return {};
+  return permitted && (!caller.is_other_account || IsForCheckout(route))
+             ? Status()
+             : auth::NotAdministratorError(caller);
 }
 
 // Returns the refusal of a change that does not fit the role. `started_as` is the role of this

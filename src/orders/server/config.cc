@@ -9,6 +9,7 @@
 #include "common/base/status_macros.h"
 #include "common/base/text.h"
 #include "common/base/text_file.h"
+#include "common/base/token_file.h"
 #include "common/base/value_text.h"
 #include "orders/api/input.h"
 #include "orders/server/destination_config.h"
@@ -96,6 +97,9 @@ void AddListenerSettings(SettingsTable& table, Config& config) {
             "PEM file with the private key of the listener's certificate")
       .Text("tls.client_ca", config.tls.ca,
             "PEM file with a CA. Every client then needs a certificate that this CA has signed")
+      .Boolean("tls.require_identity", config.tls_require_identity,
+               "Refuse a client certificate unless an identity has its name. If this is false, or "
+               "if there is no identity at all, such a client is a user (true)")
       .Boolean("insecure", config.insecure,
                "Allow a listener that other machines can reach to run without TLS or identities")
       .Choice("log_level", config.log, {"debug", "info", "warning", "error"},
@@ -284,7 +288,7 @@ Result<std::string> Remote::Token() const {
   if (tokens.empty() || !std::all_of(tokens[0].begin(), tokens[0].end(),
                                      [](char c) { return c >= ' ' && c <= '~'; })) {
     return InvalidArgument("token-file", "a line of ASCII",
-                           token_file + " does not contain an ASCII token");
+                           token_file + " does not contain an ASCII token" + kCommentRule);
   }
   return tokens.front();
 }

@@ -54,6 +54,7 @@ struct Config {
   std::string listen;
   bool insecure = false;
   tls::TlsFiles tls;
+  bool tls_require_identity = true;
   std::vector<auth::Identity> identities;
   std::string log = "info";
   bool log_requests = false;

@@ -9,6 +9,8 @@
 namespace holdfast::orders {
 
 // Serves until SIGTERM or SIGINT. `ready` is called with the URL once requests are accepted.
-Status Serve(const Config& config, const std::function<void(const std::string&)>& ready);
+// After SIGHUP, the identities are those of the configuration that `reload` returns.
+Status Serve(const Config& config, const std::function<Result<Config>()>& reload,
+             const std::function<void(const std::string&)>& ready);
 
 }  // namespace holdfast::orders

@@ -151,6 +151,9 @@ void AddAgentCommand(CommandLine& line) {
             "(with --region 127.0.0.1:7440)")
       .Text("--resp", settings->resp,
             "HOST:PORT of a listener for Redis clients: HOLDFAST.ALLOW and CL.THROTTLE (off)")
+      .Flag("--insecure", settings->insecure,
+            "Allow --http, --grpc and --resp on addresses that other machines can reach. Anyone "
+            "who reaches them can spend the quota")
       .Names("--create-pools", settings->pool_regions,
              "Create a leased pool for each new CL.THROTTLE key, shared by these regions; needs an "
              "administrator's token, and the namespace must exist in a global cluster too")

@@ -147,6 +147,9 @@ void AddGuardCommands(CommandLine& line) {
       .Text("--listen", flags->options.listen, "HOST:PORT to listen on (127.0.0.1:7460)")
       .Text("--control", flags->options.control,
             "HOST:PORT for /metrics, /healthz, /readyz, and /check for nginx (none)")
+      .Flag("--insecure", flags->options.insecure,
+            "Allow --listen and --control on addresses that other machines can reach. Anyone who "
+            "reaches them can lock out every holder with a high token")
       .Path("--data-dir", flags->options.data_directory,
             "Directory that stores the highest tokens (holdfast-guard)")
       .Text("--header", flags->options.header,

@@ -178,8 +178,8 @@ void AddRestoredIdentities(const std::vector<core::IdentityRecord>& identities, 
   }
   answer.push_back({"access",
                     "later changes to identities are lost, so a revoked token or a removed name "
-                    "may work again, and without tls.require_identity a certificate whose identity "
-                    "is lost has no limits; repeat them with `holdfast identity`"});
+                    "may work again, and with tls.require_identity = false a certificate whose "
+                    "identity is lost has no limits; repeat them with `holdfast identity`"});
   answer.push_back({"identities", std::move(rows)});
 }
 

@@ -27,7 +27,7 @@ class ConfigFlags {
   void AddTo(cli::Verb& command, const std::vector<SettingGroup>& groups);
   bool any_given() const;
   // Reads the file, if one was named, and applies the flags.
-  Result<Config> Load();
+  Result<Config> Load() const;
 
  private:
   std::string file_;

@@ -10,11 +10,12 @@
 namespace holdfast::orders {
 namespace {
 
-int RunServe(const cli::Invocation& invocation, const ServiceOptions& /*options*/, Config& config) {
+int RunServe(const cli::Invocation& invocation, const ServiceOptions& options, Config& config) {
   if (config.listen.empty()) {
     config.listen = config.service.role == Role::kHome ? "127.0.0.1:7450" : "127.0.0.1:7451";
   }
-  const Status served = Serve(config, [&](const std::string& url) {
+  const auto reload = [&options] { return options.settings.Load(); };
+  const Status served = Serve(config, reload, [&](const std::string& url) {
     cli::PrintRaw((invocation.format == cli::Format::kJson
                        ? JsonOut()("url", url).Take()
                        : "holdfast-orders listening on " + url) +
@@ -98,7 +99,7 @@ bool ConfigFlags::any_given() const {
   return !file_.empty() || !flags_.Given().empty();
 }
 
-Result<Config> ConfigFlags::Load() {
+Result<Config> ConfigFlags::Load() const {
   return LoadConfig(file_, flags_.Given());
 }
 
@@ -154,7 +155,7 @@ void AddServiceCommands(cli::CommandLine& line) {
   };
   add("serve",
       "Serve the orders API over HTTP, reconcile, and send events. SIGTERM and SIGINT stop the "
-      "service. SIGHUP reloads tokens and certificates.",
+      "service. SIGHUP reloads identities, tokens and certificates.",
       {Group::kStore, Group::kListener, Group::kReconciler, Group::kHome}, RunServe)
       .Example("holdfast-orders serve --data-dir orders --events events.jsonl")
       .Exits({cli::kDamaged});

@@ -29,6 +29,8 @@ struct Sender {
   bool on_socket = false;  // else over TCP
   // For how long what it takes is kept after its connection has closed; nothing: to its own end.
   std::optional<Duration> linger;
+  // Whether root or the agent's own account has sent the request, without a proxy.
+  bool is_own_account = false;
 };
 
 // Decides the rights for a request again after its namespace has turned out to be an alias, and

@@ -197,9 +197,9 @@ Status Authorize(const Caller& caller, Access access, const Request& request) {
     const auto* command = std::get_if<core::Command>(&request);
     const bool deletes_lease =
         command != nullptr && std::holds_alternative<core::DeleteLease>(command->body);
-    return DenialFor(caller, deletes_lease
-                                 ? "is not an administrator, and another identity holds the Lease"
-                                 : "is not an administrator");
+    return deletes_lease
+               ? DenialFor(caller, "is not an administrator, and another identity holds the Lease")
+               : NotAdministratorError(caller);
   }
   const auto name_space = NamespaceOf(request);
   if (needs_admin && !name_space.has_value() && !caller.namespaces.empty()) {

@@ -217,7 +217,7 @@ Status ApplyDefaultsVariable(const settings::SettingsTable& table) {
 
 constexpr std::string_view kIdentityHelp = R"(
 # Each [[identity]] table describes one client that may connect. If there is none, and tls.client_ca
-# is not set, every client is `anonymous`, which is an administrator on a loopback listener.
+# is not set, every client is `anonymous`, and only root and the server's account administer it.
 #   name          The name of the identity, 1 to 255 printable ASCII characters without spaces. For
 #                 a client certificate, it is the SAN URI or the common name.
 #   role          "user" (the default), "reader" (read-only) or "admin" (can also change namespaces

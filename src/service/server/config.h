@@ -9,6 +9,7 @@
 
 #include "common/base/log.h"
 #include "common/base/time.h"
+#include "common/net/connection_limiter.h"
 #include "common/settings/settings_table.h"
 #include "holdfast/result.h"
 #include "service/api/auth.h"
@@ -54,7 +55,7 @@ struct Config {
   std::string tls_cert;
   std::string tls_key;
   std::string tls_client_ca;
-  bool tls_require_identity = false;
+  bool tls_require_identity = true;
   Duration tls_warn_before = 30 * Seconds(86'400);
   std::string etcd_endpoints;  // empty: embedded
   std::string etcd_prefix = "/holdfast";
@@ -105,7 +106,7 @@ struct Config {
   std::uint64_t http_max_watches = 500;
   std::uint64_t http_header_bytes = std::uint64_t{16} << 10U;
   std::uint64_t http_body_bytes = std::uint64_t{64} << 10U;
-  Duration http_idle_timeout = Seconds(60);
+  Duration http_idle_timeout = net::kHttpIdleTimeout;
   Duration http_request_timeout = Seconds(10);
   std::uint64_t hot_resources = 1024;
   Duration ttl_longest_pause = Seconds(1);

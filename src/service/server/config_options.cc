@@ -44,8 +44,8 @@ void AddGeneralSettings(SettingsTable& table, Config& config) {
       "administrators, even if other machines can reach the listener. It is meant for a trial in a "
       "container.");
   table.Boolean("reload_identities", config.reload_identities,
-                "Applies changed [[identity]] tables without a restart. An identity whose token "
-                "file is missing has no token until it appears.");
+                "Applies changed [[identity]] tables within 10 s, and not only at SIGHUP. An "
+                "identity whose token file is missing has no token until it appears.");
   table.Text("log_level", config.log_level,
              "The lowest level that is logged: debug, info, warning or error.");
   table.Text("audit_log", config.audit_log,
@@ -130,8 +130,8 @@ void AddTlsSettings(SettingsTable& table, Config& config) {
              "The PEM file with the CA of client certificates. If it is set, every client needs a "
              "certificate (mutual TLS). For RESP clients, this applies only with resp_tls.");
   table.Boolean("tls.require_identity", config.tls_require_identity,
-                "Refuses a client certificate unless an identity has its name. If it is false, "
-                "such a client is a user of all namespaces.");
+                "Refuses a client certificate unless an identity has its name. If it is false, or "
+                "if there is no identity at all, such a client is a user of all namespaces.");
   table.Time("tls.warn_before", config.tls_warn_before, Duration(), kYear,
              "An alarm is raised this long before any configured certificate or CA expires.");
 }
@@ -182,7 +182,8 @@ void AddClusterSettings(SettingsTable& table, Config& config) {
   table.Text("node.key", config.node_key, "The PEM file with the private key of node.cert.");
   table.Text("node.peers", config.node_peers,
              "The common or alternative certificate names that are accepted as nodes, separated by "
-             "commas. If it is empty, any certificate signed by node.ca is accepted.");
+             "commas. If it is empty, any certificate signed by node.ca is accepted, and that CA "
+             "must not vouch for the clients of tls.client_ca.");
 }
 
 void AddMemberSettings(SettingsTable& table, Config& config) {
@@ -280,7 +281,7 @@ void AddTimeoutsAndLimits(SettingsTable& table, Config& config) {
              "An HTTP connection that sends no request for this long is closed.");
   table.Time("http.request_timeout", config.http_request_timeout, Millis(100), Seconds(300),
              "An HTTP client that takes longer than this to send a request or to read a response "
-             "is disconnected.");
+             "is disconnected. A gRPC call ends if its request stalls for this long.");
   table.Time(
       "ttl.longest_pause", config.ttl_longest_pause, Duration(), Seconds(3600),
       "The longest pause that you expect in a client, for example from garbage collection or "

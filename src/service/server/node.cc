@@ -198,7 +198,8 @@ Result<peers::PeerTls> PeerTlsOf(const Config& config) {
   HF_RETURN_IF_ERROR(CheckClientsAreNotNodes(config));
   return peers::PeerTls{{config.node_cert, config.node_key, config.node_ca},
                         PeerNamesOf(config),
-                        config.cluster_round_trip > Duration::zero()};
+                        config.cluster_round_trip > Duration::zero(),
+                        config.node_cert.empty() && !config.insecure};
 }
 
 // Fails if most members, or all that respond, have a version that must not be used. A node skips

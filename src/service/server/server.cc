@@ -287,7 +287,7 @@ Status Server::OpenHttp() {
   const auto rules_of = [](const api::Authenticator& authenticator, const std::string& listen,
                            std::size_t max_watches) {
     return http::ListenerRules{.authenticator = &authenticator,
-                               .check_host = authenticator.IsOpen() && net::IsLoopback(listen),
+                               .is_loopback = net::IsLoopback(listen),
                                .max_watches = max_watches};
   };
   options.calls.listeners[http::kMainListener] =
@@ -375,22 +375,26 @@ void Server::Reopen() {
   if (audit_ != nullptr) {
     audit_->Reopen();
   }
-  Refresh();
+  Refresh(/*reloads_identities=*/true);
 }
 
-void Server::Refresh() {
+void Server::Refresh(bool reloads_identities) {
   std::string problem;
   const auto note = [&problem](const Status& read) {
     problem = read.ok() ? problem : read.error().message;
   };
-  note(access_->Reload(config_.reload_identities ? config_source_ : ConfigSource()));
+  note(access_->Reload(reloads_identities || config_.reload_identities ? config_source_
+                                                                       : ConfigSource()));
   note(RenewCertificate());
   note(front_->ReloadTls());
   note(resp_tls_ != nullptr ? resp_tls_->Reload() : Status());
   note(peers_ != nullptr ? peers_->ReloadTls() : Status());
   note(peers_ != nullptr ? ReloadPeerNames(config_source_, *peers_) : Status());
   if (problem != std::exchange(refresh_problem_, problem) && !problem.empty()) {
-    log::Error("cannot reload the credentials; keeping the old ones error=\"{}\"", problem);
+    log::Error(
+        "cannot reload all credentials; a file that cannot be read keeps its previous content "
+        "error=\"{}\"",
+        problem);
   }
   CheckMachine();
 }

@@ -56,10 +56,11 @@ class Server {
   // Takes nothing new, finishes what is queued, answers those that wait with UNAVAILABLE, and
   // closes the journal. Takes at most about stop_timeout. Idempotent.
   void Stop();
-  // Opens the audit log anew, after a rotation, and does what Refresh does.
+  // Opens the audit log anew, after a rotation, and refreshes everything, also the identities.
   void Reopen();
   // Reads tokens, certificates and node.peers again, and checks the machine. By one thread.
-  void Refresh();
+  // The [[identity]] tables are read if the argument or the setting reload_identities says so.
+  void Refresh(bool reloads_identities = false);
   // Where Refresh finds node.peers. Without a source they stay. By the thread of Refresh.
   void SetConfigSource(ConfigSource source) { config_source_ = std::move(source); }
 

@@ -31,6 +31,14 @@ def client_environment(folder):
     }
 
 
+def headers_of(operation):
+    """Returns the headers of a request to a store without access keys, which does not check the signature."""
+    return {"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "DynamoDB_20120810." + operation,
+            "X-Amz-Date": "20270101T000000Z",
+            "Authorization": f"AWS4-HMAC-SHA256 Credential=any/20270101/{REGION}/dynamodb/aws4_request, "
+                             "SignedHeaders=host, Signature=0"}
+
+
 class Server(harness.Daemon):
     """A server process. It is ready when the constructor returns, and keeps its port across restarts."""
 

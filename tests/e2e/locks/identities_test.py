@@ -215,7 +215,7 @@ class Certificates(WithAdmin, resp_tls.TestCase):
                 "HOLDFAST_KEY": self.path(name + ".key")}
 
     def test_a_removed_name_stays_denied(self):
-        self.start_with_certificates()
+        self.start_with_certificates("--set", "tls.require_identity=false")
         redis = self.connect(self.context("till"))
         self.assertIsNone(redis.call("GET", "a"))
         self.admin("identity", "add", "till", "--no-token", "--allow", "b", "--out", self.path("till"))
@@ -226,8 +226,8 @@ class Certificates(WithAdmin, resp_tls.TestCase):
         self.holdfast.restart()
         self.assertIn("was removed", self.holdfast.json("status", env=self.env_of("till"), code=77)["error"]["message"])
 
-    def test_a_setting_refuses_unknown_names(self):
-        self.start_with_certificates("--set", "tls.require_identity=true")
+    def test_an_unknown_name_is_refused_until_it_is_added(self):
+        self.start_with_certificates()
         redis = self.connect(self.context("till"))
         self.assertRegex(str(redis.call("GET", "a")), "^NOAUTH")
         self.admin("identity", "add", "till", "--no-token", "--out", self.path("till"))

@@ -212,6 +212,9 @@ class Tls(Case):
         foreign.load_verify_locations(self.path("ca.pem"))
         self.assertIsNone(self.status(tls=foreign))
         self.assertIsNone(self.status(tls=self.trust()))
+        self.assert_reply(api.post(*RECEIPT, tls=self.trust("till")), 401)
+        api.stop()
+        api.start("--tls-require-identity=false")
         self.assert_reply(api.post(*RECEIPT, tls=self.trust("till")), 201, principal="till")  # no table: a user
         self.assert_reply(api.get("/v1/books", tls=self.trust("root")), entries=1)
         check = ("check", "--server", f"https://127.0.0.1:{api.port}", "--ca", "ca.pem")

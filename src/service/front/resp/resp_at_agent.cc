@@ -7,8 +7,9 @@ namespace holdfast::resp {
 
 void RespConnection::UpdateSender() {
   if (loop().agent_hooks() != nullptr && session_.caller != nullptr) {
-    ActFor(std::make_shared<const engine::Sender>(
-        engine::Sender{session_.caller->authorization, session_.id, on_socket_, linger_}));
+    ActFor(std::make_shared<const engine::Sender>(engine::Sender{session_.caller->authorization,
+                                                                 session_.id, on_socket_, linger_,
+                                                                 certificate_.is_own_account}));
     redis_->SetSender(sender());
   }
 }

@@ -6,6 +6,7 @@
 #include "common/auth/client_certificate.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
+#include "common/net/socket_owner.h"
 #include "service/front/abandoned_wait.h"
 #include "service/front/resp/resp_error.h"
 
@@ -27,7 +28,8 @@ RespConnection::RespConnection(front::Loop& loop, const Shared& shared,
                                          std::bind_front(&RespConnection::OnRedisAnswer, this));
   session_.id = arrival.connection;
   if (loop.authenticator().IsOpen() || loop.agent_hooks() != nullptr) {
-    session_.caller = *loop.authenticator().Authenticate({});
+    certificate_.is_own_account = net::IsOwnAccount(arrival.descriptor);
+    session_.caller = *loop.authenticator().Authenticate(certificate_);
   }
   stream_.SetAwaitsAuthentication(session_.caller == nullptr);
   UpdateSender();
@@ -53,8 +55,10 @@ RespConnection::~RespConnection() {
 
 // A client whose certificate is missing or has no usable name can still send a token.
 void RespConnection::OnTlsEstablished(const tls::ServerSession& session) {
-  certificate_ = auth::CertificateOf(session.connection());
-  (void)AuthenticateByCertificate();
+  if (!loop().authenticator().IsOpen()) {
+    certificate_ = auth::CertificateOf(session.connection());
+    (void)AuthenticateByCertificate();
+  }
 }
 
 Status RespConnection::AuthenticateByCertificate() {

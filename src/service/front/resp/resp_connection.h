@@ -155,7 +155,8 @@ class RespConnection final : public front::Call, private ClientStream::Handler {
   Status AuthenticateByCertificate();
 
   RespSession session_;
-  api::Credentials certificate_;  // It is empty without a client certificate.
+  // What the connection itself proves: a client certificate, or the account that has opened it.
+  api::Credentials certificate_;
   // AUTH has changed the identity while a watch or a request was open. The earlier credentials are
   // not kept, so the next revocation of any token ends the watches and waits of this connection.
   bool serves_earlier_identity_ = false;

@@ -18,6 +18,8 @@ struct PeerTls {
   tls::TlsFiles files;             // none: in plain text
   std::vector<std::string> names;  // in the nodes' certificates; empty: any that the CA has signed
   bool is_distant = false;         // The nodes are at several sites, so connecting takes longer.
+  // Without certificates, only the account that has opened a connection can show that it is a node.
+  bool requires_own_account = false;
 };
 
 // The metadata of a link that comes from another region: the name of that.

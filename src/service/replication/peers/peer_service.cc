@@ -250,7 +250,11 @@ class GrpcPeerServer : public PeerServer {
         keys_(pems.certificate.empty()
                   ? nullptr
                   : std::make_unique<tls::ReloadableCertificate>(std::move(pems))),
-        links_{runner, std::move(complete), Service(runner), queue.get(), nullptr, {}} {
+        links_{runner, std::move(complete), Service(runner), queue.get(), nullptr, {}},
+        listener_({.name = "peers",
+                   .priority = net::Priority::kHighest,
+                   .send_timeout = Seconds(1),
+                   .requires_own_account = tls.requires_own_account}) {
     grpc::ServerBuilder builder;
     builder.SetMaxReceiveMessageSize(kFrameBytesMax);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 1000);
@@ -344,8 +348,7 @@ class GrpcPeerServer : public PeerServer {
   Links links_;
   std::string listen_error_;
   std::unique_ptr<grpc::Server> server_;
-  net::GrpcListener listener_{
-      {.name = "peers", .priority = net::Priority::kHighest, .send_timeout = Seconds(1)}};
+  net::GrpcListener listener_;
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopping_ = false;  // under mutex_
