@@ -15,6 +15,7 @@ from lib.resp import Resp
 
 PROXY_HEADERS = ("X-Forwarded-For", "X-Forwarded-Proto", "Forwarded", "X-Real-IP", "Via")
 ADVICE = "add an [[identity]]"
+ADMIN_METHOD = "/holdfast.v1.Identities/ListIdentities"
 PERMISSION_DENIED = 7
 
 
@@ -72,7 +73,7 @@ class Server(harness.TestCase):
             with acting_as(uid):
                 grpc = http2.Connection(self, server.address)
                 redis = self.enterContext(contextlib.closing(Resp(f"127.0.0.1:{resp_port}")))
-            code = grpc.call("/holdfast.v1.Identities/ListIdentities").code
+            code = grpc.call(ADMIN_METHOD).code
             self.assertEqual(code == PERMISSION_DENIED, is_refused, code)
             self.assertEqual(ADVICE in str(redis.call("HOLDFAST.BREAK", "a", "REASON", "mine")), is_refused)
             self.assertEqual(role_at(http_port, uid=uid)[1], "USER" if is_refused else "ADMIN")
@@ -102,8 +103,7 @@ class Server(harness.TestCase):
         for name in PROXY_HEADERS:
             self.assertEqual(role_at(server.port, headers={name: "10.0.0.1"}), ("anonymous", "USER"), name)
         grpc = http2.Connection(self, server.address)
-        self.assertEqual(grpc.call("/holdfast.v1.Identities/ListIdentities", headers={"x-forwarded-proto": "http"}).code,
-                         PERMISSION_DENIED)
+        self.assertEqual(grpc.call(ADMIN_METHOD, headers={"x-forwarded-proto": "http"}).code, PERMISSION_DENIED)
 
     def test_a_caller_that_sends_and_closes_at_once_is_not_root(self):
         """The kernel reports the owner 0 for what is left of a closed socket."""
@@ -125,14 +125,14 @@ class Server(harness.TestCase):
         server = self.server("--set", "local_admin=true")
         with acting_as(NOBODY):
             grpc = http2.Connection(self, server.address)
-        self.assertNotEqual(grpc.call("/holdfast.v1.Identities/ListIdentities").code, PERMISSION_DENIED)
+        self.assertNotEqual(grpc.call(ADMIN_METHOD).code, PERMISSION_DENIED)
 
 
 class Node(harness.TestCase):
     def test_a_node_port_without_certificates_refuses_another_account(self):
         etcd, port = cluster.Etcd(self.folder, size=1), harness.free_port()
         self.addCleanup(etcd.close)
-        node = self.server("--node", "n0", "--etcd", etcd.endpoints[0], "--node-listen", f"127.0.0.1:{port}")
+        node = self.server("--node", "n0", "--etcd", etcd.clients[0], "--node-listen", f"127.0.0.1:{port}")
         with acting_as(NOBODY), socket.create_connection(("127.0.0.1", port), harness.DEADLINE) as caller:
             self.assertEqual(caller.recv(1), b"")
         self.assertIn("only root and this program's own account may connect", node.logged())

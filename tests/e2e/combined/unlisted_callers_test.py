@@ -66,8 +66,8 @@ class OtherSites(TestCase):
         store = dynamodb.Server("--memory")
         self.addCleanup(store.kill)
         listing = dynamodb.headers_of("ListTables")
-        for method, headers in (("OPTIONS", SCRIPT), ("POST", SCRIPT | listing), ("POST", rebound(store.port) | listing)):
-            response = send(store.port, "/", headers, method, "{}")
+        for method, headers in (("OPTIONS", SCRIPT), ("POST", SCRIPT), ("POST", rebound(store.port))):
+            response = send(store.port, "/", headers | listing, method, "{}")
             self.assertIn(response.status, (403, 421))
             self.assertIsNone(response.getheader("Access-Control-Allow-Origin"))
         local = send(store.port, "/", SCRIPT | listing | {"Origin": "http://localhost:3000"}, "POST", "{}")
@@ -108,8 +108,9 @@ class Certificates(TestCase):
 
     def configure(self, *names, setting=""):
         identities = "".join(f'[[identity]]\nname = "{name}"\n' for name in names)
-        return self.write("settings.toml", f'[tls]\ncert = "{self.path("server.pem")}"\nkey = "{self.path("server.key")}"\n'
-                                           f'client_ca = "{self.path("ca.pem")}"\n{setting}\n{identities}')
+        cert, key, ca = map(self.path, ("server.pem", "server.key", "ca.pem"))
+        return self.write("settings.toml",
+                          f'[tls]\ncert = "{cert}"\nkey = "{key}"\nclient_ca = "{ca}"\n{setting}\n{identities}')
 
     def start_both(self, *names, setting=""):
         settings = self.configure(*names, setting=setting)
@@ -123,7 +124,8 @@ class Certificates(TestCase):
 
     def test_an_unlisted_name_is_refused_and_logged_once(self):
         for program in self.start_both("till"):
-            self.assertEqual([self.status_for(program, name) for name in ("till", "printer", "printer")], [200, 401, 401])
+            self.assertEqual([self.status_for(program, name) for name in ("till", "printer", "printer")],
+                             [200, 401, 401])
             self.assertEqual(program.logged().count("refused a client certificate name=printer"), 1)
             # A browser presents its certificate for the pages of any site.
             self.assertEqual(self.status_for(program, "till", IMAGE), 403)

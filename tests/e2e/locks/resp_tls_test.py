@@ -3,7 +3,6 @@
 import concurrent.futures
 import os
 import signal
-import socket
 import ssl
 import subprocess
 
