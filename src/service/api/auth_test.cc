@@ -59,14 +59,14 @@ TEST(AuthTest, WithoutIdentitiesEverybodyIsAnonymous) {
   const auto loopback = Authenticator::Create({});
   EXPECT_TRUE(loopback->IsOpen());
   EXPECT_EQ((*loopback->Authenticate({}))->principal, "anonymous");
-  EXPECT_EQ((*loopback->Authenticate({}))->role, Role::kAdmin);
+  EXPECT_EQ((*loopback->Authenticate({}))->role, Role::kUser);
   AuthenticatorOptions reachable;
   reachable.loopback = false;
   EXPECT_EQ((*Authenticator::Create(reachable)->Authenticate({}))->role, Role::kUser);
 }
 
 TEST(AuthTest, KnowsBearersByTheHashOfTheirToken) {
-  const TokenFile file("correct horse battery\n");
+  const TokenFile file("correct-horse-battery\n");
   Identity reader = Named("reader");
   reader.token_file = {file.path()};
   Identity chief =
@@ -75,14 +75,14 @@ TEST(AuthTest, KnowsBearersByTheHashOfTheirToken) {
   const auto authenticator = Authenticator::Create({.identities = {chief, reader}});
   ASSERT_TRUE(authenticator.ok());
   EXPECT_FALSE(authenticator->IsOpen());
-  const auto caller = authenticator->Authenticate(Header("Bearer correct horse battery"));
+  const auto caller = authenticator->Authenticate(Header("Bearer correct-horse-battery"));
   ASSERT_TRUE(caller.ok());
   EXPECT_EQ((*caller)->principal, "reader");
   EXPECT_EQ((*caller)->role, Role::kUser);
-  EXPECT_TRUE(authenticator->Authenticate(Header("bearer correct horse battery")).ok());
+  EXPECT_TRUE(authenticator->Authenticate(Header("bearer correct-horse-battery")).ok());
   for (const char* wrong :
-       {"", "Bearer ", "Bearer correct horse batterx", "Bearer correct horse battery ",
-        "Basic correct horse battery", "correct horse battery"}) {
+       {"", "Bearer ", "Bearer correct-horse-batterx", "Bearer correct-horse-battery ",
+        "Basic correct-horse-battery", "correct-horse-battery"}) {
     EXPECT_EQ(Refusal(*authenticator, Header(wrong)), ErrorCode::kUnauthenticated) << wrong;
   }
 }
@@ -100,8 +100,8 @@ TEST(AuthTest, ACertificateIsItsUriOrItsCommonName) {
   Identity spiffe = Named("spiffe://corp/billing");
   spiffe.role = Role::kAdmin;
   spiffe.namespaces = {"billing"};
-  const auto authenticator =
-      Authenticator::Create({.identities = {spiffe}, .client_certificates = true});
+  const auto authenticator = Authenticator::Create(
+      {.identities = {spiffe}, .client_certificates = true, .requires_identity = false});
   ASSERT_TRUE(authenticator.ok());
   const auto by_uri =
       authenticator->Authenticate(Certificate("ignored", {"spiffe://corp/billing"}));
@@ -156,7 +156,7 @@ TEST(AuthTest, AMissingTokenFileIsNamed) {
 }
 
 TEST(AuthTest, ATokenIsReplacedWhileTheOldOneIsInUse) {
-  const TokenFile file("the first long token\n");
+  const TokenFile file("the-first-long-token\n");
   Identity worker = Named("worker", kHash);
   worker.token_file = {file.path()};
   auto authenticator = Authenticator::Create({.identities = {worker}});
@@ -165,19 +165,19 @@ TEST(AuthTest, ATokenIsReplacedWhileTheOldOneIsInUse) {
     const auto caller = authenticator->Authenticate(Header(std::string("Bearer ") + token));
     return caller.ok() ? (*caller)->principal : "nobody";
   };
-  EXPECT_EQ(principal("the first long token"), "worker");
+  EXPECT_EQ(principal("the-first-long-token"), "worker");
   EXPECT_EQ(principal("holdfast-test-token"), "worker");
-  file.Replace("\xef\xbb\xbfthe first long token\r\n  the second long token  \r\n\r\n");
-  EXPECT_EQ(principal("the second long token"), "nobody");
+  file.Replace("\xef\xbb\xbfthe-first-long-token\r\n  the-second-long-token  \r\n\r\n");
+  EXPECT_EQ(principal("the-second-long-token"), "nobody");
   ASSERT_TRUE(authenticator->Reload().ok());
-  EXPECT_EQ(principal("the first long token"), "worker");
-  EXPECT_EQ(principal("the second long token"), "worker");
+  EXPECT_EQ(principal("the-first-long-token"), "worker");
+  EXPECT_EQ(principal("the-second-long-token"), "worker");
   file.Replace("short\n");
   EXPECT_FALSE(authenticator->Reload().ok());
-  EXPECT_EQ(principal("the second long token"), "worker");
-  file.Replace("the second long token\n");
+  EXPECT_EQ(principal("the-second-long-token"), "worker");
+  file.Replace("the-second-long-token\n");
   ASSERT_TRUE(authenticator->Reload().ok());
-  EXPECT_EQ(principal("the first long token"), "nobody");
+  EXPECT_EQ(principal("the-first-long-token"), "nobody");
 }
 
 ErrorCode CodeOf(const Status& status) {
