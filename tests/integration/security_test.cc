@@ -85,7 +85,8 @@ TEST_F(SecurityTest, ClientCertificatesNamePrincipals) {
   config().tls_cert = folder() + "/server.pem";
   config().tls_key = folder() + "/server.key";
   config().tls_client_ca = folder() + "/ca.pem";
-  config().identities = {{"spiffe://corp/billing", api::Role::kAdmin, {}, {}, {}, {}}};
+  config().identities = {{"spiffe://corp/billing", api::Role::kAdmin, {}, {}, {}, {}},
+                         {"worker-7", api::Role::kUser, {}, {}, {}, {}}};
   Start();
   EXPECT_TRUE(Try(ConnectTls("worker"), "", AcquireOf("by-worker")).ok());
   EXPECT_TRUE(Try(ConnectTls("billing"), "", AcquireOf("by-billing")).ok());

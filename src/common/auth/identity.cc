@@ -1,6 +1,7 @@
 #include "common/auth/identity.h"
 
 #include <algorithm>
+#include <cctype>
 #include <chrono>
 #include <filesystem>
 #include <map>
@@ -49,18 +50,22 @@ Result<std::vector<std::string>> ReadTokens(const Identity& identity, const std:
     }
     problem = problem.ok() ? error : problem;
   }
-  if (!std::ranges::all_of(tokens, IsToken)) {
+  if (!std::ranges::all_of(tokens, IsToken) && std::ranges::none_of(tokens, IsCommentOrRuler)) {
     return BadIdentity(
         identity, "16 .. 4096 bytes in token_file",
         path +
             " has a line that is too short or too long to be a token, or has non-ASCII characters");
   }
-  if (std::ranges::any_of(tokens, LooksLikeComment)) {
+  // Words are a passphrase if they are all that the file has. Beside a token, they may be a
+  // heading.
+  const bool is_passphrase =
+      tokens.size() == 1 && std::isalnum(static_cast<unsigned char>(tokens.front().front())) != 0;
+  if (!is_passphrase && std::ranges::any_of(tokens, LooksLikeComment)) {
     return BadIdentity(
         identity, "one token on each line of token_file",
         path +
             " has a line with a space, or without a letter or digit; begin a comment "
-            "with #, and give such a token as sha256:HEX");
+            "with #, and give a token with a space as sha256:HEX");
   }
   return tokens;
 }

@@ -66,7 +66,7 @@ TEST(AuthTest, WithoutIdentitiesEverybodyIsAnonymous) {
 }
 
 TEST(AuthTest, KnowsBearersByTheHashOfTheirToken) {
-  const TokenFile file("correct-horse-battery\n");
+  const TokenFile file("correct horse battery\n");
   Identity reader = Named("reader");
   reader.token_file = {file.path()};
   Identity chief =
@@ -75,14 +75,14 @@ TEST(AuthTest, KnowsBearersByTheHashOfTheirToken) {
   const auto authenticator = Authenticator::Create({.identities = {chief, reader}});
   ASSERT_TRUE(authenticator.ok());
   EXPECT_FALSE(authenticator->IsOpen());
-  const auto caller = authenticator->Authenticate(Header("Bearer correct-horse-battery"));
+  const auto caller = authenticator->Authenticate(Header("Bearer correct horse battery"));
   ASSERT_TRUE(caller.ok());
   EXPECT_EQ((*caller)->principal, "reader");
   EXPECT_EQ((*caller)->role, Role::kUser);
-  EXPECT_TRUE(authenticator->Authenticate(Header("bearer correct-horse-battery")).ok());
+  EXPECT_TRUE(authenticator->Authenticate(Header("bearer correct horse battery")).ok());
   for (const char* wrong :
-       {"", "Bearer ", "Bearer correct-horse-batterx", "Bearer correct-horse-battery ",
-        "Basic correct-horse-battery", "correct-horse-battery"}) {
+       {"", "Bearer ", "Bearer correct horse batterx", "Bearer correct horse battery ",
+        "Basic correct horse battery", "correct horse battery"}) {
     EXPECT_EQ(Refusal(*authenticator, Header(wrong)), ErrorCode::kUnauthenticated) << wrong;
   }
 }

@@ -28,8 +28,9 @@ class Resolver(harness.TestCase):
         nodes = []
         for name in ("n0", "n1"):
             peers = f"127.0.0.1:{harness.free_port()}"
-            nodes.append(self.server("--etcd", system_name(etcd.clients[0]), "--node", name, "--node-listen", peers,
-                                     "--set", "node.address=" + system_name(peers), name=name, env=UNSET))
+            nodes.append(self.server("--etcd", "http://" + system_name(etcd.clients[0]), "--node", name,
+                                     "--node-listen", peers, "--set", "node.address=" + system_name(peers), name=name,
+                                     env=UNSET))
         for number, node in enumerate(nodes):  # One of them forwards to the other.
             answer = harness.run("acquire", f"job-{number}", "--endpoints", system_name(node.address), "--timeout",
                                  "20s", env=UNSET)

@@ -72,7 +72,7 @@ class Files(inspection.TestCase):
         preflight = {"Origin": "http://other.example", "Access-Control-Request-Method": "POST"}
         for path in ("/ui/login", "/v1/locks/break"):
             response = browser.request("OPTIONS", path, headers=preflight)
-            self.assertEqual((response.status, response.headers["Access-Control-Allow-Origin"]), (405, None))
+            self.assertEqual((response.status, response.headers["Access-Control-Allow-Origin"]), (403, None))
 
     def test_the_address_of_http_listen_has_the_console_too(self):
         address = f"127.0.0.1:{harness.free_port()}"
