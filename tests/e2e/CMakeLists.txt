@@ -76,8 +76,8 @@ foreach(page IN LISTS pages ITEMS README.md docs/operating/cluster.md docs/opera
   e2e_test(manual_${name} Python3::Interpreter tests/e2e/manual/run_page.py $<TARGET_FILE:holdfast> ${page})
 endforeach()
 
-# 20,000 sessions need the whole machine, and so does the load of the soak.
-set_tests_properties(e2e.cluster_sessions e2e.own_etcd_soak PROPERTIES RUN_SERIAL ON)
+# 20,000 sessions need the whole machine, and so do the load of the soak and the floods of connections.
+set_tests_properties(e2e.cluster_sessions e2e.own_etcd_soak e2e.unauthenticated_flood PROPERTIES RUN_SERIAL ON)
 # Each of these runs several clusters at once, whose clients have short TTLs.
 foreach(name IN ITEMS conformance_cpp conformance_go conformance_python conformance_typescript faults_proxy faults_tcp)
   set_tests_properties(e2e.deployed_${name} PROPERTIES RUN_SERIAL ON)
