@@ -161,7 +161,7 @@ class ReplaceCa(machines.TestCase):
             regions[name] = cluster = machines.Cluster(self.path(name), names=name)
             self.addCleanup(cluster.close)
             with open(cluster.admin.parent / f"{name}.example/holdfast.toml", "a") as file:
-                file.write(f'[global]\netcd = "{machines.WORKSTATION}:2379"\nregion = "{name}"\n')
+                file.write(f'[global]\netcd = "{url}"\nregion = "{name}"\n')
             cluster.deploy(name)
             cluster.found()
         self.assertIn("regions share their CAs", self.replace(regions["a"], "a", code=USAGE))
