@@ -56,7 +56,7 @@ class Server {
   // Takes nothing new, finishes what is queued, answers those that wait with UNAVAILABLE, and
   // closes the journal. Takes at most about stop_timeout. Idempotent.
   void Stop();
-  // Opens the audit log anew, after a rotation, and refreshes everything, also the identities.
+  // Opens the audit log again, after a rotation, and refreshes everything, also the identities.
   void Reopen();
   // Reads tokens, certificates and node.peers again, and checks the machine. By one thread.
   // The [[identity]] tables are read if the argument or the setting reload_identities says so.
