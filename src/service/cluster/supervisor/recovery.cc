@@ -193,21 +193,6 @@ Result<ClusterRecoveryReport> RepeatMigration(const DataDirectory& directory,
   return report;
 }
 
-// `folder` is in a private copy of the member's data.
-Status CommitWalTail(const Path& folder) {
-  storage::PosixFileSystem files;
-  HF_ASSIGN_OR_RETURN(std::vector<std::string> names, files.List(folder));
-  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".wal"); });
-  if (names.empty()) {
-    return {};
-  }
-  HF_ASSIGN_OR_RETURN(const auto file, files.Open(folder / names.back(), false));
-  HF_ASSIGN_OR_RETURN(const std::uint64_t size, file->Size());
-  HF_ASSIGN_OR_RETURN(const std::string wal, file->ReadAt(0, size));
-  const std::optional<WalAppend> append = PlanCommitOfTail(wal);
-  return append.has_value() ? file->WriteAt(append->offset, append->bytes) : Status();
-}
-
 // Brings the copy of the node's snapshot up to the end of the log in this machine's member. The
 // result is all zero if that member is gone, or is damaged and `accept_damage` is set.
 Result<ClusterRecoveryReport> SalvageLog(const MachineSetup& setup, const DataDirectory& directory,
@@ -227,7 +212,7 @@ Result<ClusterRecoveryReport> SalvageLog(const MachineSetup& setup, const DataDi
   if (error) {
     return IoError("cannot copy etcd's data to " + copy.string() + ": " + error.message());
   }
-  HF_RETURN_IF_ERROR(CommitWalTail(copy / "member/wal"));
+  HF_RETURN_IF_ERROR(CommitWalTail(copy / "member/wal", options.accept_damage));
   PrivateEtcd etcd(setup, directory.staging_path());
   if (const Result<MemberStatus> started = etcd.Start(copy, "salvage"); !started.ok()) {
     if (options.accept_damage) {

@@ -4,6 +4,8 @@
 
 #include "common/base/bytes.h"
 #include "common/base/crc32c.h"
+#include "common/base/status_macros.h"
+#include "common/storage/posix_file_system.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -68,6 +70,20 @@ std::optional<WalAppend> PlanCommitOfTail(std::string_view wal) {
   size.front() = static_cast<char>(record.size());
   size.back() = static_cast<char>(padding == 0 ? 0 : 0x80U | padding);
   return WalAppend{offset, size + record + std::string(padding, '\0')};
+}
+
+Status CommitWalTail(const std::filesystem::path& folder, bool /*accept_damage*/) {
+  storage::PosixFileSystem files;
+  HF_ASSIGN_OR_RETURN(std::vector<std::string> names, files.List(folder));
+  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".wal"); });
+  if (names.empty()) {
+    return {};
+  }
+  HF_ASSIGN_OR_RETURN(const auto file, files.Open(folder / names.back(), false));
+  HF_ASSIGN_OR_RETURN(const std::uint64_t size, file->Size());
+  HF_ASSIGN_OR_RETURN(const std::string wal, file->ReadAt(0, size));
+  const std::optional<WalAppend> append = PlanCommitOfTail(wal);
+  return append.has_value() ? file->WriteAt(append->offset, append->bytes) : Status();
 }
 
 }  // namespace holdfast::cluster

@@ -4,9 +4,12 @@
 #pragma once
 
 #include <cstddef>
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "holdfast/result.h"
 
 namespace holdfast::cluster {
 
@@ -19,5 +22,8 @@ struct WalAppend {
 // committed. The outcome of the others was unknown to their clients, so a recovery may keep them.
 // Returns nothing if that is not needed, or if the file is damaged, which etcd must judge.
 std::optional<WalAppend> PlanCommitOfTail(std::string_view wal);
+
+// `folder` is the WAL directory in a private copy of the member's data.
+Status CommitWalTail(const std::filesystem::path& folder, bool accept_damage);
 
 }  // namespace holdfast::cluster
