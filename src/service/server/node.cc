@@ -299,6 +299,12 @@ Status CheckNodeFiles(const Config& config) {
   return {};
 }
 
+Result<RegionSetup> LoadRegionSetup(const Config& config) {
+  HF_ASSIGN_OR_RETURN(RegionSetup setup, RegionSetupOf(config));
+  HF_ASSIGN_OR_RETURN(setup.tls, PeerTlsOf(config));
+  return setup;
+}
+
 ConfigSource CreateConfigSource(const std::string& path,
                                 const std::vector<std::string>& overrides) {
   std::error_code error;
@@ -354,11 +360,10 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
   options.member.upgrade_backup = std::move(hooks.upgrade_backup);
   options.check_leader = peers::CreateLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {
-    Result<RegionSetup> region = RegionSetupOf(config);
+    const Result<RegionSetup> region = LoadRegionSetup(config);
     if (!region.ok()) {
       return region.error();
     }
-    region->tls = *tls;
     options.member.engine.regional = true;
     options.make_interceptor = [&queue, &clock,
                                 setup = *region](const engine::InterceptorContext& site) {

@@ -27,6 +27,10 @@ struct Node {
 // Whether the files and addresses of a node's configuration can be used.
 Status CheckNodeFiles(const Config& config);
 
+// Reads what the node of a region needs to reach the global tier and the other regions.
+struct RegionSetup;
+Result<RegionSetup> LoadRegionSetup(const Config& config);
+
 // Loads the configuration again, as it was loaded at the start.
 using ConfigSource = std::function<Result<Config>()>;
 // The source is empty if `path` is no regular file: a pipe can be read only once.

@@ -46,20 +46,24 @@ Result<std::vector<std::string>> ReadMachineList(etcd::Client& client) {
 
 }  // namespace
 
+std::vector<std::string> LoadVoters(const std::vector<std::string>& configured,
+                                    const std::string& voters_file) {
+  // The first line is global.etcd as it was then. If the operator has changed that since, it wins.
+  const Result<std::string> text = ReadTextFile(voters_file);
+  const std::vector<std::string> lines = LinesOf(text.ok() ? *text : "");
+  if (lines.size() == 2 && lines[0] == absl::StrJoin(configured, ",")) {
+    return absl::StrSplit(lines[1], ',');
+  }
+  return configured;
+}
+
 TierConnection::TierConnection(etcd::ClientOptions options, std::string voters_file,
                                rpc::Queue& queue, etcd::Client::Handlers handlers)
     : options_(std::move(options)),
       voters_file_(std::move(voters_file)),
       queue_(queue),
       handlers_(std::move(handlers)),
-      endpoints_(options_.endpoints) {
-  // The first line is global.etcd as it was then. If the operator has changed that since, it wins.
-  const Result<std::string> text = ReadTextFile(voters_file_);
-  const std::vector<std::string> lines = LinesOf(text.ok() ? *text : "");
-  if (lines.size() == 2 && lines[0] == absl::StrJoin(options_.endpoints, ",")) {
-    endpoints_ = absl::StrSplit(lines[1], ',');
-  }
-}
+      endpoints_(LoadVoters(options_.endpoints, voters_file_)) {}
 
 Status TierConnection::Open(std::function<void(const Health&)> on_health) {
   HF_ASSIGN_OR_RETURN(client_, Connect(endpoints_));

@@ -14,6 +14,10 @@
 
 namespace holdfast::server {
 
+// Returns the voters that a TierConnection last recorded in `voters_file`, or else `configured`.
+std::vector<std::string> LoadVoters(const std::vector<std::string>& configured,
+                                    const std::string& voters_file);
+
 // Thread-safe.
 class TierConnection {
  public:
