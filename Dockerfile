@@ -28,6 +28,7 @@ FROM scratch
 COPY --from=build /image /
 ENV PATH=/usr/bin:/bin
 ENV HOME=/var/lib/holdfast
+ENV HOLDFAST_BACKUP_DIR=/var/lib/holdfast/backups
 RUN chown 7420:7420 /var/lib/holdfast /var/log/holdfast /run/holdfast && chmod 1777 /tmp
 USER 7420:7420
 VOLUME /var/lib/holdfast

@@ -25,7 +25,8 @@ STATE_FOLDERS = ("var/lib/holdfast", "var/log/holdfast", "run/holdfast")
 # The Dockerfile repeats these settings, and a test compares the two.
 CONFIG = {
     "User": f"{USER}:{USER}",
-    "Env": ["PATH=/usr/bin:/bin", "HOME=/var/lib/holdfast"],
+    # With the last one, a server also takes backups if its configuration replaces the image's.
+    "Env": ["PATH=/usr/bin:/bin", "HOME=/var/lib/holdfast", "HOLDFAST_BACKUP_DIR=/var/lib/holdfast/backups"],
     "Entrypoint": ["holdfast", "server"],
     "Cmd": ["--config", "/etc/holdfast/holdfast.toml"],
     "WorkingDir": "/",

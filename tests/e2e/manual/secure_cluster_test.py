@@ -122,6 +122,9 @@ class SecureCluster(harness.TestCase):
         config.write_text(text.replace("/etc/holdfast/", f"{folder}/"))
         checked = harness.run("server", "--config", str(config), "--check-config")
         self.assertEqual(0, checked.code, checked)
+        printed = harness.run("server", "--config", str(config), "--print-config").out
+        self.assertIn(f'dir = "{self.folder}/backups"', printed)
+        self.assertIn('first_token = "auto"', printed)
 
     def test_a_tier_derives_its_timeouts_from_the_round_trip(self):
         for round_trip, heartbeat, validity in (("20ms", 50, 6), ("150ms", 150, 8), ("210ms", 210, 11)):

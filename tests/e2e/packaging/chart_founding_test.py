@@ -1,7 +1,6 @@
 """The Helm chart founds one cluster, however it is installed and however often that is tried."""
 
 import json
-import os
 import pathlib
 import re
 import shlex
@@ -9,6 +8,7 @@ import shutil
 
 from lib import ageing, containers, harness, helm, release
 from lib.chart_case import CLUSTER, CONFIG, ChartCase
+from lib.first_tokens import assert_from_clock
 from lib.helm import PLATFORM, SECURE
 from lib.release import CHECKOUT, VERSION, output_of
 
@@ -54,21 +54,21 @@ class Founding(ChartCase):
         volume = self.files() / "data"
         (volume / "data/backed-up").unlink()  # This stands for the end of a day.
         self.cluster.wait_until((volume / "data/backed-up").exists, "a backup")
-        newest = self.pod(0).container.output(*shlex.split(re.search(r"^newest=.* -- (.*)\)$", PAGE, re.M)[1])).strip()
-        backup = shutil.copy(volume / os.path.relpath(newest, "/var/lib/holdfast"), self.path("backup.hfb"))
+        last_token = int(self.holdfast("acquire", "after-the-backup")["fencing_token"])
+        backups = shutil.copytree(volume / "backups", self.path("backups"), ignore=shutil.ignore_patterns(".*"))
 
         # A tool that corrects drift creates the Job again.
         self.lose_all_volumes()
         self.kubectl("apply", "--server-side", "--force-conflicts", "-f", "-",
                      objects=release.yaml_documents(self.helm("get", "manifest", "holdfast")))
         self.assert_pods_wait()
-        pathlib.Path(shutil.copy(backup, volume)).chmod(0o644)
+        output_of("chmod", "-R", "a+rX", shutil.copytree(backups, volume / "saved"))
         self.pod(0).container.output(*commands["restore"])
         self.wait_until_healthy()
         refused = self.pod(0).container.execute("holdfast", "acquire", "a", "-n", "payments")
         self.assertIn("GRANTS_BLOCKED", str(refused))
         self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
-        self.assertGreater(int(self.holdfast("acquire", "a", "-n", "payments")["fencing_token"]), 1000000)
+        self.assertGreater(int(self.holdfast("acquire", "a", "-n", "payments")["fencing_token"]), last_token)
         facts.check(self, recovered=True)
 
         # These secrets stand for copies that were restored into a new namespace.
@@ -83,7 +83,7 @@ class Founding(ChartCase):
             self.kubectl(*output_of("bash", "-c", "echo " + command).split())
         self.helm("install", "holdfast", self.chart, "--wait", values=values)
         self.wait_until_healthy()
-        self.assertEqual(int(self.holdfast("acquire", "a")["fencing_token"]), 1)
+        assert_from_clock(self, self.holdfast("acquire", "a")["fencing_token"])
 
     def test_a_new_dependency_founds_a_cluster_that_outlasts_a_lost_volume_and_resizing(self):
         parent = pathlib.Path(self.path("shop"))

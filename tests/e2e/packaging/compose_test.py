@@ -8,6 +8,7 @@ import shlex
 import shutil
 
 from lib import ageing, containers, harness, release
+from lib.first_tokens import assert_from_clock
 from lib.release import CHECKOUT, output_of
 
 IMAGE = SERVICES = None
@@ -102,23 +103,24 @@ class Compose(harness.TestCase):
         with self.network.entered():
             facts.check(self)
 
+        last_token = int(self.holdfast("acquire", "last")["fencing_token"])
         for name, node in self.nodes.items():
             node.kill()
             shutil.rmtree(self.volume(name))
         self.up()
         self.assert_nodes_wait()
         self.nodes["node0"].output("holdfast", "recover", "--config", "/run/holdfast/cluster/node0/holdfast.toml",
-                                   "--token-floor", "1000", "--block", "1m")
+                                   "--block", "1m")
         self.wait_until_healthy()
         self.holdfast("namespace", "unblock", "--all", "--reason", "no client is left")
-        self.assertGreater(int(self.holdfast("acquire", "c")["fencing_token"]), 1000)
+        self.assertGreater(int(self.holdfast("acquire", "c")["fencing_token"]), last_token)
 
     def test_a_copy_of_the_setup_volume_from_before_the_first_start_founds_nothing(self):
         for _ in range(2):  # The nodes have failed to start, for example because a port was in use.
             self.assertEqual(self.container("setup").finish(), 0)
         output_of("cp", "-a", self.volume("setup"), self.path("stored"))
         self.up()
-        self.assertEqual(self.holdfast("acquire", "a")["fencing_token"], "1")
+        assert_from_clock(self, self.holdfast("acquire", "a")["fencing_token"])
 
         for node in self.nodes.values():
             node.kill()

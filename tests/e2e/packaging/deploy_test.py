@@ -1,7 +1,9 @@
 """Checks the plain Kubernetes manifests and the units of the agent, without an API server or an engine."""
 
 import os
+import pathlib
 import re
+import shutil
 import subprocess
 import tomllib
 import urllib.request
@@ -9,6 +11,7 @@ import urllib.request
 from lib import agents
 from lib import harness
 from lib import release
+from lib.first_tokens import assert_from_clock
 
 REPOSITORY = harness.REPOSITORY
 KUBERNETES = os.path.join(REPOSITORY, "deploy/kubernetes")
@@ -135,6 +138,12 @@ class Kubernetes(Case):
         self.assertIn('address = "holdfast-0.holdfast.holdfast.svc:7430"', answer.out)
         self.assertIn('peers = "*.holdfast.holdfast.svc"', answer.out)
 
+    def test_the_nodes_take_backups_and_start_their_tokens_from_the_clock(self) -> None:
+        container, = self.of_kind("StatefulSet")["holdfast"]["spec"]["template"]["spec"]["containers"]
+        env = {entry["name"]: entry["value"] for entry in container["env"] if "value" in entry}
+        config = tomllib.loads(harness.run("server", *self.arguments(), "--print-config", env=env).out)
+        self.assertEqual((config["backup"]["dir"], config["first_token"]), ("/var/lib/holdfast/backups", "auto"))
+
     def test_grpc_accepts_the_documented_certificate_for_the_addresses_of_a_node(self) -> None:
         with open(os.path.join(KUBERNETES, "kustomization.yaml"), encoding="utf-8") as file:
             names = re.findall(r"^#   (\S+)  ", file.read(), re.M)
@@ -156,6 +165,56 @@ class Compose(harness.TestCase):
         for name in ("compose", "cluster"):
             services = documents(os.path.join(REPOSITORY, f"deploy/docker/{name}.yaml"))[0]["services"]
             self.assertEqual({one.get("restart") for one in services.values() if "ports" in one}, {"unless-stopped"})
+
+
+class Service(harness.TestCase):
+    """Runs the unit's server and the package's script with their paths below the test's folder."""
+
+    def relocated(self, name: str) -> str:
+        text = pathlib.Path(REPOSITORY, "deploy", name).read_text("utf-8")
+        return re.sub(r"/(?:var|etc|run)/", lambda path: self.folder + path[0], text)
+
+    def test_with_an_edited_configuration_it_takes_backups_and_begins_no_log_beside_them(self) -> None:
+        unit = dict(re.findall(r"^(\w+)=(.*)", self.relocated("holdfast.service"), re.M))
+        config = pathlib.Path(self.path("holdfast.toml"))
+        config.write_text(re.sub(r"^backup\.dir = .*", "", self.relocated("holdfast.toml"), flags=re.M))
+        state = pathlib.Path(self.path("var/lib/holdfast"))
+        state.mkdir(parents=True)
+        server = self.server("--config", str(config), name="var/lib/holdfast/data",
+                             env=dict([unit["Environment"].split("=")]))
+        assert_from_clock(self, server.json("acquire", "a")["fencing_token"])
+        harness.wait_until(lambda: list(state.glob("backups/*.hfb")), server.logged)
+        self.assertEqual(server.stop(), 0)
+
+        shutil.rmtree(server.data_dir)
+        server.start(ready=False)
+        self.assertIn(str(server.ended()), unit["RestartPreventExitStatus"].split())
+        self.assertIn("holdfast restore", server.logged().splitlines()[-1])
+
+    def purge(self, *names: str) -> tuple[list[str], str]:
+        """Returns which of these files a purge leaves, and what it and the stand-ins for its tools print."""
+        state = pathlib.Path(self.path("var/lib/holdfast"))
+        for name in names:
+            (state / name).parent.mkdir(parents=True, exist_ok=True)
+            (state / name).touch()
+        for tool in ("deb-systemd-helper", "getent", "deluser"):
+            pathlib.Path(self.path(tool)).write_text(f"#!/bin/sh\necho {tool} >&2\n")
+            os.chmod(self.path(tool), 0o755)
+        printed = release.output_of("sh", "-c", self.relocated("debian/postrm"), "postrm", "purge",
+                                    env={"PATH": f"{self.folder}:/usr/bin:/bin"})
+        return [name for name in names if (state / name).exists()], printed
+
+    def test_a_purge_keeps_the_backups_and_their_owner(self) -> None:
+        backups = ["backups/a.hfb", "backups/a.hfb.gpg", "global-backups/b.hfb", "own folder/c.hfb"]
+        left, printed = self.purge(*backups, "data/identity", "cluster/etcd/member", "global/cluster.json")
+        self.assertEqual(left, backups)
+        self.assertIn("keeping the backups", printed)
+        self.assertNotIn("deluser", printed)
+
+    def test_a_purge_without_backups_leaves_nothing(self) -> None:
+        os.makedirs(self.path("var/lib/holdfast/backups"))
+        self.assertIn("deluser", self.purge("data/identity")[1])
+        self.assertFalse(os.path.exists(self.path("var/lib/holdfast")))
 
 
 class Agents(agents.TestCase):

@@ -8,6 +8,7 @@ import shlex
 import shutil
 
 from lib import containers, harness, release
+from lib.first_tokens import assert_from_clock
 from lib.release import CHECKOUT, ETCD, MACHINE, PROGRAMS, VERSION, only, output_of
 
 SBOM = f"*-{MACHINE}.oci.cdx.json"
@@ -86,6 +87,17 @@ class Running(harness.TestCase):
         self.assertEqual(server.stop(), 0)
         self.assertEqual(self.container(check[1:]).finish(), 69)
 
+    def test_a_server_without_the_configuration_of_the_image_takes_backups_too(self):
+        words = [*IMAGE.config["Entrypoint"], "--data-dir", "/var/lib/holdfast/own"]
+        server = self.container(words).start("holdfast is ready")
+        assert_from_clock(self, server.output("holdfast", "lock", "a", "--", "printenv", "HOLDFAST_FENCING_TOKEN"))
+        harness.wait_until(lambda: list(pathlib.Path(self.path("volume")).glob("backups/*.hfb")), server.logged)
+        self.assertEqual(server.stop(), 0)
+        shutil.rmtree(self.path("volume/own"))
+        refusing = self.container(words)
+        self.assertNotEqual(refusing.finish(), 0)
+        self.assertIn("holdfast restore", refusing.logged())
+
     def test_etcd_runs_and_is_the_recorded_one(self):
         container = self.container([f"/usr/libexec/{ETCD}", "--version"])
         self.assertEqual(container.finish(), 0, container.logged())
@@ -104,6 +116,7 @@ class Running(harness.TestCase):
         server.start("holdfast is ready").output(*service["healthcheck"]["test"][1:])
         self.assertIn("GRANTED", output_of(*network.enter(harness.BINARY, "acquire", "a", "--endpoints",
                                                           "10.77.0.2:7420")))
+        assert_from_clock(self, server.output("holdfast", "lock", "b", "--", "printenv", "HOLDFAST_FENCING_TOKEN"))
         self.assertEqual(output_of(*network.enter("redis-cli", "-h", "10.77.0.2", "-p", "7421", "PING")), "PONG\n")
         self.assertEqual(output_of(*network.enter("curl", "--noproxy", "*", "-sf", "10.77.0.2:7422/readyz")), "ready\n")
 

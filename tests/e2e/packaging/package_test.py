@@ -16,6 +16,7 @@ import tempfile
 import unittest
 
 from lib import containers, harness, kubernetes, release
+from lib.first_tokens import assert_from_clock
 from lib.release import ETCD, output_of
 
 REPOSITORY = harness.REPOSITORY
@@ -264,9 +265,9 @@ def traces():
 
 def command_of(unit):
     """Returns the command of an installed unit, with the variables of its file in /etc/default, and those."""
-    variables = {}
+    variables = dict(word.split("=", 1) for word in shlex.split(unit.get("Environment", "")))
     if "EnvironmentFile" in unit:
-        variables = {name: value.strip('"') for name, value in settings_of(unit["EnvironmentFile"][1:]).items()}
+        variables |= {name: value.strip('"') for name, value in settings_of(unit["EnvironmentFile"][1:]).items()}
     return shlex.split(re.sub(r"\$(\w+)", lambda name: variables.get(name[1], ""), unit["ExecStart"])), variables
 
 
@@ -289,7 +290,7 @@ class OnThisMachine(harness.TestCase):
         for name in ("holdfast", "holdfast-etcd", *STORES):
             if installed(name):
                 dpkg("--purge", name)
-        for name in STORES:
+        for name in ("holdfast", *STORES):
             shutil.rmtree("/var/lib/" + name, ignore_errors=True)
             subprocess.run(["deluser", "--quiet", "--system", name], capture_output=True, check=False)
 
@@ -330,6 +331,13 @@ class OnThisMachine(harness.TestCase):
 
 
 class Installation(OnThisMachine):
+    def wait_for_backup(self):
+        harness.wait_until(lambda: glob.glob(STATE + "/backups/*.hfb"), self.server.logged)
+
+    def assert_only_backups_are_left(self):
+        self.assertEqual([trace.partition(":")[0] for trace in traces()], [STATE, "holdfast", "holdfast"])
+        self.assertEqual(os.listdir(STATE), ["backups"])
+
     def test_the_agent_starts_with_its_defaults(self):
         dpkg("-i", PACKAGE)
         self.assertEqual(output_of("systemd-analyze", "verify", "/lib/systemd/system/holdfast-agent.service"), "")
@@ -383,6 +391,8 @@ class Installation(OnThisMachine):
         self.server = self.run_unit("holdfast", "the supervisor has started", prefix=network.enter())
         holdfast("cluster", "found", "--profile", "holdfast-cluster/admin")
         first = int(holdfast(*lock))
+        assert_from_clock(self, first)
+        self.wait_for_backup()
         children = " ".join(path.read_text() for path in pathlib.Path(f"/proc/{self.server.process.pid}").glob(
             "task/*/children")).split()
         self.assertIn("/usr/libexec/" + ETCD, [os.readlink(f"/proc/{child}/exe") for child in children])
@@ -394,7 +404,7 @@ class Installation(OnThisMachine):
         self.assertGreater(int(holdfast(*lock)), first)
         self.stop()
         dpkg("--purge", "holdfast", "holdfast-etcd")
-        self.assertEqual(traces(), [])
+        self.assert_only_backups_are_left()
 
     def test_from_installation_to_purge(self):
         dpkg("-i", PACKAGE)
@@ -406,7 +416,8 @@ class Installation(OnThisMachine):
         self.assertEqual((folder.st_mode & 0o777, folder.st_gid), (0o750, pwd.getpwnam("holdfast").pw_gid))
         self.start()
         first = self.holdfast("acquire", "a", "--ttl", "1m").json
-        self.assertEqual(first["outcome"], "GRANTED")
+        assert_from_clock(self, first["fencing_token"])
+        self.wait_for_backup()
         self.stop()
         self.assertEqual(pwd.getpwuid(os.stat(STATE + "/data").st_uid).pw_name, "holdfast")
 
@@ -428,8 +439,24 @@ class Installation(OnThisMachine):
         self.assertTrue(os.path.isdir(STATE + "/data"), "a removal keeps the data")
         self.assertTrue(os.path.isfile(CONFIGURATION), "a removal keeps the configuration")
         self.assertFalse(os.path.exists("/usr/bin/holdfast"))
-        said = dpkg("--purge", "holdfast")
-        self.assertIn("--token-floor", said)
+        self.assertIn("keeping the backups", dpkg("--purge", "holdfast"))
+        self.assert_only_backups_are_left()
+
+        # The backups get their owner back, even if the administrator has deleted the user.
+        output_of("deluser", "--quiet", "--system", "holdfast")
+        output_of("chown", "-R", "nobody", STATE)
+        dpkg("-i", PACKAGE)
+        refusing = self.run_unit("holdfast", None, "--listen", self.address)
+        self.assertIn(str(refusing.process.wait(harness.DEADLINE)), settings_of("/" + UNIT)["RestartPreventExitStatus"])
+        self.assertIn("holdfast restore", refusing.logged())
+        output_of("setpriv", "--reuid=holdfast", "--regid=holdfast", "--init-groups", "/usr/bin/holdfast", "restore",
+                  STATE + "/backups", STATE + "/data")
+        self.start()
+        self.assertGreater(int(self.holdfast("status").json["fencing_token"]), int(second["fencing_token"]))
+        self.stop()
+
+        shutil.rmtree(STATE + "/backups")
+        self.assertNotIn("keeping", dpkg("--purge", "holdfast"))
         self.assertEqual(traces(), [])
         self.assertEqual(installed(), "")
 

@@ -12,6 +12,7 @@ import threading
 import time
 
 from lib import containers, harness, release
+from lib.first_tokens import assert_from_clock
 from lib.release import CHECKOUT, ETCD, MACHINE, PROGRAMS, VERSION, only, output_of
 from manual import run_page
 
@@ -161,7 +162,8 @@ class MinimalSystem(harness.TestCase):
         mounts |= {path: (folders[path[:4]] / path[5:], "rw") for path in writable}
         service = containers.Container(self, ROOT, unit["ExecStart"].split(), user="900:900", env=env, mounts=mounts)
         service.start("the supervisor has started").output("holdfast", "cluster", "found", "--profile", "/admin")
-        service.output("holdfast", "lock", "db", "--profile", "/admin", "--", "true")
+        assert_from_clock(self, service.output("holdfast", "lock", "db", "--profile", "/admin", "--", "sh", "-c",
+                                               "echo $HOLDFAST_FENCING_TOKEN"))
         self.assertEqual(service.stop(), 0, service.logged())
 
     def test_all_programs_with_tls_and_dns(self):

@@ -6,6 +6,7 @@ import subprocess
 import time
 
 from lib import ageing, harness, machines, sites
+from lib.first_tokens import assert_from_clock
 
 LAYOUT = {"eu": "a", "us": "b", "witness": "cd", "ap": "e"}
 USAGE, UNAVAILABLE, NOT_DONE = 64, 69, 75
@@ -100,6 +101,8 @@ class LostSite(Case):
         status = self.install_when_asked("e", "region", "add", "ap=e.example")
         self.assertEqual([(row["region"], row["voters"]) for row in status["regions"]], [("ap", 1), ("us", 1)])
         self.assertEqual(world.voters(), ["b", "d", "e"])
+        assert_from_clock(self, self.acquire("ap", "first", "default")["fencing_token"])
+        harness.wait_until(lambda: list(world["e"].folder.glob("backups/*.hfb")), "a backup of the new region")
         self.acquire("ap", "kept", "us.orders", code=NOT_DONE)
         self.assert_serves()
         self.facts["global"].check(world.access_to("global"))
@@ -115,8 +118,7 @@ class LostTier(Case):
     def on_voter(self, host, *words):
         folder = self.world[host].folder / "global"
         done = subprocess.run([*self.world[host].enter, harness.BINARY, *words, str(folder / "data"), "--config",
-                               str(folder / "holdfast.toml"), "--token-floor", "1000000"],
-                              capture_output=True, text=True, check=False)
+                               str(folder / "holdfast.toml")], capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 0, done)
 
     def wait_for_lost_state(self):

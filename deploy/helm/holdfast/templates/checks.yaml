@@ -55,7 +55,7 @@
   {{- end }}
   {{- range $key, $_ := include "holdfast.settings" . | fromJson }}
     {{- if has $key (list "data_dir" "etcd.endpoints" "etcd.prefix" "cluster.nodes") }}
-      {{- fail (printf "server.settings cannot set %s, because fencing tokens could start again at 1" $key) }}
+      {{- fail (printf "server.settings cannot set %s, because the pods could start without their locks" $key) }}
     {{- end }}
   {{- end }}
   {{- if eq (include "holdfast.nodeSecret" .) (include "holdfast.tlsSecret" .) }}
@@ -79,17 +79,17 @@
   {{- if not (regexMatch "^[a-z]" $name) }}
     {{- fail "the name of a service must begin with a letter; choose another release name, or set fullnameOverride" }}
   {{- end }}
-  {{- /* Another mode or name means other volumes or another log, whose fencing tokens would start at 1. */}}
+  {{- /* Another mode or name means other volumes or another log, which knows none of the held locks. */}}
   {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
     {{- $labels := .spec.selector.matchLabels | default dict }}
     {{- $mode := get $labels "app.kubernetes.io/component" }}
     {{- if and (eq (get $labels "app.kubernetes.io/name") "holdfast") (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) }}
       {{- if ne $mode $values.mode }}
-        {{- fail (printf "the mode cannot change from %s to %s, because fencing tokens would start again at 1" $mode $values.mode) }}
+        {{- fail (printf "the mode cannot change from %s to %s, because the pods would start without their locks" $mode $values.mode) }}
       {{- else if ne .metadata.name $name }}
-        {{- fail (printf "the name cannot change from %s to %s, because fencing tokens would start again at 1" .metadata.name $name) }}
+        {{- fail (printf "the name cannot change from %s to %s, because the pods would start without their locks" .metadata.name $name) }}
       {{- else if ne (hasKey $labels "holdfast/etcd") (not (empty $ownEtcd)) }}
-        {{- fail "a release cannot change between an external and the built-in etcd, because fencing tokens would start again at 1; keep etcd.endpoints as it was" }}
+        {{- fail "a release cannot change between an external and the built-in etcd, because the pods would start without their locks; keep etcd.endpoints as it was" }}
       {{- else if $ownEtcd }}
         {{- include "holdfast.checkReduction" (list $ .) }}
         {{- include "holdfast.checkRollout" (list $ .) }}
