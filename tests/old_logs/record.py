@@ -81,6 +81,7 @@ CASES: dict[str, Callable[[Recorder], None]] = {
     "f121e129-level-1": use_locks,
     "f121e129-level-6": rise_to_6,
     "f121e129-level-7": rise_to_7,
+    "f121e129-level-7-region": steps.end_domain_with_run,
 }
 
 

@@ -1,5 +1,6 @@
 """Drives a released server, and turns its data directory into a recording. See README.md."""
 
+import contextlib
 import gzip
 import http.client
 import json
@@ -9,6 +10,7 @@ import struct
 import subprocess
 import sys
 import urllib.parse
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -43,11 +45,11 @@ class Recorder:
         self._grpc_port, self._http_port, self._resp_port = free_port(), free_port(), free_port()
         self._server: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> None:
+    def start(self, *options: str) -> None:
         command = [str(self._program), "server", "--data-dir", str(self._data), "--log-level", "error",
                    "--listen", f"127.0.0.1:{self._grpc_port}", "--http", f"127.0.0.1:{self._http_port}",
                    "--resp", f"127.0.0.1:{self._resp_port}", "--set", "tick=500ms",
-                   "--set", f"snapshot_bytes={SNAPSHOT_BYTES}"]
+                   "--set", f"snapshot_bytes={SNAPSHOT_BYTES}", *options]
         self._server = subprocess.Popen(command, env=ENVIRONMENT)
         wait_until(self._is_ready, "the server")
 
@@ -56,6 +58,30 @@ class Recorder:
             self._server.kill()
             self._server.wait()
             self._server = None
+
+    @contextlib.contextmanager
+    def as_region(self) -> Iterator[None]:
+        """Replaces the server by the only node of a region, whose log a single server then continues. This needs
+        `etcd` in the PATH."""
+        self.stop()
+        shutil.rmtree(self._data)
+        address, backup = f"127.0.0.1:{free_port()}", str(self._scratch / "region.hfb")
+        command = ["etcd", "--data-dir", str(self._scratch / "etcd"), "--listen-client-urls", f"http://{address}",
+                   "--advertise-client-urls", f"http://{address}", "--listen-peer-urls",
+                   f"http://127.0.0.1:{free_port()}"]
+        with subprocess.Popen(command, stderr=subprocess.DEVNULL) as etcd:
+            try:
+                self.start("--etcd", address, "--node", "a", "--node-listen", f"127.0.0.1:{free_port()}",
+                           "--region", "a", "--global", address)
+                yield
+                self.stop()
+                self.run_on_directory("backup", backup, "--etcd", address)
+            finally:
+                etcd.kill()
+        shutil.rmtree(self._data)
+        subprocess.run([str(self._program), "restore", backup, str(self._data), "--token-floor", str(1 << 40)],
+                       check=True, env=ENVIRONMENT, stdout=subprocess.DEVNULL)
+        self.start()
 
     def run_on_directory(self, command: str, *arguments: str) -> None:
         subprocess.run([str(self._program), command, str(self._data), *arguments], check=True, env=ENVIRONMENT,

@@ -91,7 +91,7 @@ Result<std::unique_ptr<core::Machine>> Recording::RecoverFromSnapshot() {
 Result<std::unique_ptr<core::Machine>> Recording::Recover(const std::string& directory,
                                                           bool with_snapshot) {
   // The token floor makes the directory usable. Only a server's first batch would apply it.
-  HF_RETURN_IF_ERROR(journal::Restore(files_, kBackup, directory, /*token_floor=*/1));
+  HF_RETURN_IF_ERROR(journal::Restore(files_, kBackup, directory, {.token_floor = 1}));
   if (with_snapshot) {
     WriteFile(directory + "/" + snapshot_name_, snapshot_file_);
   }

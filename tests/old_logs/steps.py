@@ -187,3 +187,14 @@ def let_run_expire(server: Recorder, job: str) -> None:
     expect(response.get("recorded"), response)
     server.post("locks/release", resource=job, lease_id=lease_id)
     wait_until(lambda: "due" in server.post("locks/check-run", **run), "the record to expire")
+
+
+def end_domain_with_run(server: Recorder) -> None:
+    """Records a success in a domain. The restore of the region's log then ends that domain."""
+    with server.as_region():
+        wait_until(lambda: server.post("feature-level/set", level=7).get("accepted"), "a leader")
+        wait_until(lambda: server.post("namespaces/create", name="eu.jobs").get("outcome") == "OK", "the domain")
+        lease_id = acquire(server, "eu.jobs", "schema", "deploy")["lease_id"]
+        response = server.post("locks/record-run", namespace="eu.jobs", resource="schema", key="v42", remember="86400s",
+                               lease_id=lease_id)
+        expect(response.get("recorded"), response)

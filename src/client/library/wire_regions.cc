@@ -128,8 +128,8 @@ Result<MovePlan> DecodeMovePlan(std::string_view body) {
   }
   MovePlan plan{from.from_region(), from.refusal(), {}};
   for (const v1::PlanMoveResponse::Namespace& entry : from.namespaces()) {
-    plan.namespaces.push_back(
-        {entry.name(), entry.locks(), entry.waiters(), entry.sessions(), entry.drains()});
+    plan.namespaces.push_back({entry.name(), entry.locks(), entry.waiters(), entry.sessions(),
+                               entry.drains(), entry.runs()});
   }
   return plan;
 }

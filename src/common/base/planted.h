@@ -88,6 +88,7 @@ enum class Bug {
   kServedPastValidity,         // a region answers for a domain until it hears that it is gone
   kValidityFromRetry,          // a renewal that is found done counts from its latest attempt
   kTokensAboveCeiling,         // a log grants in a domain without a look at its ceiling
+  kNewLogIgnoresCeilings,      // a region's new log grants below the tokens of its lost one
   kGateTwoSkipped,             // a region serves what has passed gate one, whatever it promised
   kFailsafeWithOneMissing,     // all promises but one will do
   kPromotionBlocksNothing,     // an advisory namespace grants at once after a promotion
@@ -133,6 +134,8 @@ enum class Bug {
   kStaleReleaseFreesLease,  // a former leader's release frees its successor's Lease object
   kFormerHolderRecordsRun,  // a run is recorded with a lease that has ended
   kRunForgottenEarly,       // the record of a run lasts for half of its time
+  kMoveSkipsLastRuns,       // a move does not copy what was recorded just before the release
+  kMoveKeepsForgottenRun,   // a record that is forgotten during a move stays in the copy
   kPeriodChangesOnTheHour,  // a period begins at the moment when schedulers start their jobs
   kExtentsNotSynced,        // a snapshot can become durable before the names of its extents
   kDamagedExtentReused,     // a new snapshot refers to an existing extent without checking it
@@ -194,6 +197,7 @@ enum class Bug {
   kEventLacksKeyHash,          // nothing in an event stays the same when its order is repeated
   kSoldOutFromMemory,          // an item that was sold out is refused without a look at its stock
   kChainNamesUnfinished,       // an event follows an operation whose outcome is unknown
+  kFloorFromOperatorOnly,      // a restore takes the token floor that the operator has typed
   kRisesAboveDownNode,         // the feature level rises without regard to nodes that are down
 };
 

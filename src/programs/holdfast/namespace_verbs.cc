@@ -140,7 +140,8 @@ void AddAlias(CommandLine& line) {
   line.OnService("namespace alias", "",
                  "Create an alias for a namespace of a domain. The alias applies in the region "
                  "that you connect to, so that its clients can keep using their name. A local "
-                 "namespace of that name must be empty and is deleted, and new fencing tokens are "
+                 "namespace of that name is deleted, so it must be empty and remember no runs. New "
+                 "fencing tokens are "
                  "higher than its tokens. `namespace delete` removes the alias. Safe to retry.")
       .Text("NAME", names->first, "Name that clients use")
       .Required()

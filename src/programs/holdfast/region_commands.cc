@@ -148,22 +148,27 @@ int ShowMovePlan(const Invocation& invocation, const client::SteerRequest& reque
     }
     std::vector<Object> namespaces;
     std::uint64_t locks = 0;
+    std::uint64_t runs = 0;
     for (const client::MovePlan::Namespace& entry : plan->namespaces) {
       locks += entry.locks;
+      runs += entry.runs;
       namespaces.push_back({{"namespace", entry.name},
                             {"locks", entry.locks},
                             {"waiters", entry.waiters},
                             {"sessions", entry.sessions},
-                            {"drains", entry.drains}});
+                            {"drains", entry.drains},
+                            {"runs", entry.runs}});
+    }
+    std::string effect = fmt::format("the move from {} to {} ends {} {}", plan->from,
+                                     request.region, locks, locks == 1 ? "lock" : "locks");
+    if (runs > 0) {
+      effect += fmt::format(", and takes along {} {}", runs,
+                            runs == 1 ? "record of a run" : "records of runs");
     }
     const bool is_refused = !plan->refusal.empty();
-    Print(invocation.format,
-          {{"outcome", is_refused ? "REFUSED" : "WOULD_MOVE"},
-           {"message", is_refused
-                           ? plan->refusal
-                           : fmt::format("the move from {} to {} ends {} {}", plan->from,
-                                         request.region, locks, locks == 1 ? "lock" : "locks")},
-           {"namespaces", std::move(namespaces)}});
+    Print(invocation.format, {{"outcome", is_refused ? "REFUSED" : "WOULD_MOVE"},
+                              {"message", is_refused ? plan->refusal : effect},
+                              {"namespaces", std::move(namespaces)}});
     return static_cast<int>(is_refused ? kNotAcquired : kDone);
   });
 }
@@ -264,7 +269,8 @@ void AddOwnershipCommands(CommandLine& line) {
       line, SteerVerb::kMove, "region move",
       "Move a domain to another region. Locks in its advisory namespaces are revoked, and the move "
       "waits until they have ended. The new region then serves the domain immediately, starting "
-      "with no locks. To cancel a move, move the domain to its current owner.",
+      "with no locks, but with the records of runs. To cancel a move, move the domain to its "
+      "current owner.",
       "holdfast region move eu --to virginia", [](Verb& verb, SteerOptions& options) {
         verb.Text("DOMAIN", options.request.domain, "Name of the domain")
             .Required()

@@ -165,6 +165,7 @@ Status WritePlanMove(const v1::PlanMoveRequest& /*request*/, engine::Reply& repl
     row.set_waiters(usage.waiters);
     row.set_sessions(usage.sessions);
     row.set_drains(usage.drains);
+    row.set_runs(usage.runs);
   }
   return {};
 }

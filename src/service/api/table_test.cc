@@ -67,9 +67,9 @@ void Fill(Message& message) {
 }
 
 TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
-  // Redis commands produce these, except for the last one, which regions send to each other.
-  std::set<std::string> asked = {"change_keys", "keep_script", "read_keys", "find_script",
-                                 "flush_keys",  "scan_keys",   "no_promote"};
+  // Redis commands produce these, except for the last two, which regions send to each other.
+  std::set<std::string> asked = {"change_keys", "keep_script", "read_keys",  "find_script",
+                                 "flush_keys",  "scan_keys",   "no_promote", "import_runs"};
   // The Kubernetes API produces these.
   asked.insert({"write_lease", "delete_lease", "read_leases", "read_lease_changes"});
   for (const Row& row : Table()) {

@@ -8,6 +8,7 @@
 #include "service/core/hash.h"
 #include "service/core/limits.h"
 #include "service/core/parts.h"
+#include "service/core/recovery/fields.h"
 #include "service/core/recovery/promises.h"
 #include "service/core/timers.h"
 #include "service/core/validate.h"
@@ -72,6 +73,10 @@ const Domains& Machine::domains() const {
   return parts().domains;
 }
 
+const RunCopies& Machine::run_copies() const {
+  return parts().run_copies;
+}
+
 const Identities& Machine::identities() const {
   return parts().identities;
 }
@@ -88,16 +93,18 @@ void Machine::Apply(const Batch& batch, Applied& out) {
   out.outcomes.resize(batch.commands.size());
   Context context{batch.time,
                   now_,
-                  std::max(batch.wall, wall_),
+                  batch.wall,
                   batch.index,
                   *timers_,
                   floors_,
                   out,
                   kDuePerBatchMax,
                   parts().locks.GrantsBlocked(batch.time),
-                  feature_level_};
+                  feature_level_,
+                  std::max(batch.wall, wall_)};
   now_ = batch.time;
-  wall_ = context.wall;
+  wall_ = context.highest_wall;
+  last_wall_ = batch.wall;
   index_ = batch.index;
   epoch_ = batch.epoch;
 
@@ -194,7 +201,7 @@ FeatureLevelSet Machine::Run(Context& context, const Origin& /*from*/,
   CentralPools& pools = parts().central_pools;
   if (FollowsOldRule(OldRule::kPoolsKeepWindows, before) &&
       !FollowsOldRule(OldRule::kPoolsKeepWindows, feature_level_)) {
-    pools.StartLedgers(context.now, context.wall);
+    pools.StartLedgers(context.now, context.highest_wall);
   } else if (!StoresPeriodsSince(before) && StoresPeriodsSince(feature_level_)) {
     pools.set_periods_since(command.periods_since);  // Nodes may have had different estimates.
   }
@@ -216,6 +223,36 @@ Done Machine::Run(Context& context, const Origin& /*from*/, const BeginRecovery&
   parts().locks.RaiseTokens(command.token_floor);
   Parts::ForEach(parts(), feature_level_, [&](Part& part) { part.OnRecovery(context); });
   return {};
+}
+
+NamespaceChanged Machine::Run(Context& context, const Origin& from,
+                              const ChangeNamespace& command) {
+  const NamespaceId id = parts().namespaces.Find(command.name);
+  const bool has_runs = id != 0 && parts().runs.Count(id) > 0;
+  NamespaceChanged changed = parts().namespaces.Run(context, from, command);
+  if (command.verb == NamespaceVerb::kDelete && changed.Succeeded()) {
+    parts().runs.Unpin(command.name);
+    if (has_runs) {
+      parts().run_copies.Invalidate(context, DomainOf(command.name));
+    }
+  }
+  return changed;
+}
+
+RunForgotten Machine::Run(Context& context, const Origin& from, const ForgetRun& command) {
+  const RunForgotten outcome = parts().runs.Run(context, from, command);
+  if (outcome.forgotten && !Planted(Bug::kMoveKeepsForgottenRun)) {
+    parts().run_copies.Invalidate(context, DomainOf(parts().namespaces.At(from.name_space).name));
+  }
+  return outcome;
+}
+
+RegionsView Machine::Answer(const Look& look, const DescribeRegions& query) const {
+  RegionsView view = parts().domains.Answer(look, query);
+  if (!FollowsOldRule(OldRule::kRunsEndWithEpoch, feature_level_)) {
+    view.room_for_runs = parts().runs.Room();
+  }
+  return view;
 }
 
 ResourceView Machine::Answer(const Look& look, const Describe& query) const {
@@ -307,6 +344,18 @@ BeginRecovery Machine::PlanRecovery(const RecoverySettings& settings) const {
   Promises promises;
   Parts::ForEach(parts(), feature_level_, [&](const Part& part) { part.AddPromises(promises); });
   return promises.Plan(settings);
+}
+
+Id128 Machine::DigestRestoreNeeds() const {
+  // A lease, a session or an agent's quota was within these limits when it was granted.
+  Promises promises;
+  parts().namespaces.AddPromises(promises);
+  parts().keys.AddPromises(promises);
+  parts().quota.AddPromisesOfSpecs(promises);
+  ByteWriter bytes;
+  ArchiveWriter writer(bytes);
+  writer(promises.Plan({}), identities().revision(), identities().last_revoked_file_token());
+  return Hash128(bytes.bytes());
 }
 
 Duration Machine::TimeLeft(const Command& command) const {

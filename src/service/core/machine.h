@@ -30,6 +30,7 @@ struct Look;
 struct Origin;
 struct Parts;
 struct RecoverySettings;
+class RunCopies;
 class Timers;
 
 class Machine {
@@ -61,14 +62,22 @@ class Machine {
   // The command that begins a recovery from this state. Each namespace is blocked for the longest
   // time for which a client could still rely on a promise that this state does not know. Slow.
   BeginRecovery PlanRecovery(const RecoverySettings& settings) const;
+  // Returns a digest that changes with everything that makes an earlier backup unsafe to restore:
+  // the identities, and the limits on leases. Its cost does not depend on the locks and sessions.
+  Id128 DigestRestoreNeeds() const;
 
   Timestamp now() const { return now_; }
+  // The highest time that a leader's clock has shown. It never falls, so after a clock was ahead
+  // once, it is in the future. Only billing periods should depend on it.
   WallTime wall() const { return wall_; }
+  // The time of the last batch, which follows a clock that was corrected.
+  WallTime last_wall() const { return last_wall_; }
   std::uint64_t index() const { return index_; }
   std::uint64_t epoch() const { return epoch_; }
   std::uint32_t feature_level() const { return feature_level_; }
   Token last_token() const;
   const Domains& domains() const;
+  const RunCopies& run_copies() const;
   const Identities& identities() const;
   // The same as identities().revision(), for callers that do not include the part.
   std::uint64_t identities_revision() const;
@@ -111,8 +120,11 @@ class Machine {
   Done Run(Context& context, const Origin& from, const BeginRecovery& command);
   CountsView Answer(const Look& look, const GetCounts& query) const;
   static StepDownView Answer(const Look& look, const StepDown& query);
-  // This query concerns two parts.
+  // Each of these concerns two parts.
+  NamespaceChanged Run(Context& context, const Origin& from, const ChangeNamespace& command);
+  RunForgotten Run(Context& context, const Origin& from, const ForgetRun& command);
   ResourceView Answer(const Look& look, const Describe& query) const;
+  RegionsView Answer(const Look& look, const DescribeRegions& query) const;
   void Trace(const Applied& out);
   void Write(Saver& saver) const;
 
@@ -129,6 +141,7 @@ class Machine {
 
   Timestamp now_{};
   WallTime wall_{};
+  WallTime last_wall_{};
   std::uint64_t index_ = 0;
   std::uint64_t epoch_ = 0;
   std::uint32_t feature_level_;

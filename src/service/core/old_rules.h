@@ -52,6 +52,8 @@ enum class OldRule : std::uint8_t {
   kTurnsDropCharges,
   // The last success of a job is forgotten when its record expires.
   kExpiredRunIsForgotten,
+  // The records of runs end with their domain's epoch, so no move can take them along.
+  kRunsEndWithEpoch,
 };
 
 struct OldRuleSpan {
@@ -79,6 +81,7 @@ inline constexpr auto kOldRules = std::to_array<OldRuleSpan>({
     {OldRule::kPlanDowngradeKeepsDebt, "PlanDowngradeKeepsDebt", 7, "0.4.0"},
     {OldRule::kTurnsDropCharges, "TurnsDropCharges", 7, "0.4.0"},
     {OldRule::kExpiredRunIsForgotten, "ExpiredRunIsForgotten", 7, "0.4.0"},
+    {OldRule::kRunsEndWithEpoch, "RunsEndWithEpoch", 8, "0.5.0"},
 });
 static_assert(std::ranges::all_of(kOldRules, [](const OldRuleSpan& span) {
   return &span == &kOldRules.at(std::to_underlying(span.rule)) && span.ends_at <= kFeatureLevelMax;

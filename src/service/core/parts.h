@@ -6,6 +6,7 @@
 
 #include "service/core/central/central_quota.h"
 #include "service/core/domains/domains.h"
+#include "service/core/domains/run_copies.h"
 #include "service/core/identities/identities.h"
 #include "service/core/inspection/inspection.h"
 #include "service/core/keys/keys.h"
@@ -29,10 +30,11 @@ struct Parts {
   CentralPools central_pools{namespaces};
   Quota quota{namespaces, recovery, central_pools};
   Keys keys{namespaces, requests, locks};
-  Domains domains{namespaces, sessions, locks};
+  Runs runs{namespaces, locks};
+  RunCopies run_copies{namespaces, runs};
+  Domains domains{namespaces, sessions, locks, run_copies};
   CentralQuota central{namespaces, central_pools, quota};
   LeaseObjects lease_objects{namespaces, locks};
-  Runs runs{namespaces, locks};
   Identities identities;
   // It has no state, and so no place in the snapshot.
   Inspection inspection{namespaces, sessions, locks};
@@ -43,7 +45,7 @@ struct Parts {
   static decltype(auto) Give(Self& self, Use&& use) {
     return std::forward<Use>(use)(self.namespaces, self.requests, self.sessions, self.locks,
                                   self.quota, self.keys, self.domains, self.central,
-                                  self.lease_objects, self.runs, self.identities);
+                                  self.lease_objects, self.runs, self.identities, self.run_copies);
   }
 
   // Calls `act` with each part that exists at this feature level.

@@ -118,7 +118,8 @@ class SteeringHandlerTest : public AdminFixture {
   PeerRegions peers_{region_, "a"};
   DomainTakeover takeover_{region_, cache_, renewer_, peers_};
   DomainValidity validity_{region_, region_, cache_, membership_, renewer_};
-  SteeringHandler handler_{region_, region_, cache_, takeover_, validity_};
+  RunSender runs_{region_, region_, peers_};
+  SteeringHandler handler_{region_, region_, cache_, takeover_, validity_, runs_};
 };
 
 TEST_F(SteeringHandlerTest, PromotionIgnoresAFreezeAndWaitsForTheOwner) {

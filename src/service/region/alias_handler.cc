@@ -3,7 +3,11 @@
 
 #include <utility>
 
+#include <fmt/core.h>
+
 #include "common/base/check.h"
+#include "common/base/errors.h"
+#include "service/core/domains/run_copies.h"
 #include "service/region/alias_state.h"
 #include "service/region/steering_handler.h"
 
@@ -34,6 +38,15 @@ std::optional<AdminResponse> AliasHandler::Run(AdminRequest& request, TierTxn& t
     return std::nullopt;
   }
   const bool has_target = !removes && local_.topology().FindNamespace(alias.target) != nullptr;
+  // The alias deletes the local namespace, while its clients keep using the name.
+  if (has_target && local_.machine().run_copies().RemembersRunIn(alias.name)) {
+    return InvalidArgument(
+        "name", "a namespace without records of runs",
+        fmt::format("namespace {0} has records of runs, and its finished jobs would run again "
+                    "under the alias: wait until they have expired (`holdfast runs list -n {0}`), "
+                    "forget them, or delete the namespace",
+                    alias.name));
+  }
   if (has_target && !RaiseTargetFloor(request, alias, txn, now)) {
     return std::nullopt;
   }

@@ -17,6 +17,7 @@ TakeoverFacts DomainTakeover::CollectFacts(const core::Domain& domain, BootTime 
       .owner_clock_drifts = owner != nullptr && owner->clock.drifts(),
       .released = domain.released,
       .released_to_this_region = domain.released && domain.successor == local_.name(),
+      .released_by_this_region = domain.released && domain.owner == local_.name(),
       .domain_unchanged_for = tier_.DomainUnchangedFor(domain.name, now),
       .frozen = domain.frozen,
       .all_namespaces_fenced = domain.IsAllFenced()};
@@ -48,9 +49,10 @@ void DomainTakeover::PlanTakeover(const core::Domain& domain, TierTxn& txn) cons
   const RegionRecord* owner = tier_.latest().FindRegion(domain.owner);
   BeginEpochAfterLoss(taken, domain.released || owner == nullptr ? 0 : owner->region.ceiling);
   taken.owner = local_.name();
-  taken.promoted = !domain.released;
+  taken.promoted =
+      !domain.released || (domain.successor != local_.name() && domain.owner != local_.name());
   txn.RecordMove(domain.name,
-                 domain.released ? core::move_cause::kPlannedMove : core::move_cause::kPromotion,
+                 taken.promoted ? core::move_cause::kPromotion : core::move_cause::kPlannedMove,
                  domain.owner);
   if (domain.released) {
     // The owner has waited for all leases to end, so nothing needs to be blocked.

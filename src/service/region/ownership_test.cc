@@ -142,7 +142,9 @@ class DomainHandoverTest : public TierFixture {
     region_.Apply({{}, {}, core::DrainDomain{{}, {"eu", 1}, "b"}});
   }
 
-  DomainHandover handover_{region_, region_, cache_, renewer_};
+  PeerRegions peers_{region_, "a"};
+  RunSender runs_{region_, region_, peers_};
+  DomainHandover handover_{region_, region_, cache_, renewer_, runs_};
 };
 
 TEST_F(DomainHandoverTest, ReleaseNeedsAWorkingTierAndReachesTheLogFirst) {
@@ -152,10 +154,10 @@ TEST_F(DomainHandoverTest, ReleaseNeedsAWorkingTierAndReachesTheLogFirst) {
   handover_.ReleaseDrainedDomains(now_);
   EXPECT_TRUE(handover_.is_releasing());
   TierTxn txn = NewTxn();
-  handover_.PlanReleases(txn);
+  handover_.PlanReleases(txn, now_);
   EXPECT_TRUE(txn.empty());
   region_.Commit(now_);
-  handover_.PlanReleases(txn);
+  handover_.PlanReleases(txn, now_);
   EXPECT_TRUE(txn.domains().at("eu").released);
   EXPECT_EQ(txn.domains().at("eu").successor, "b");
 }

@@ -71,6 +71,7 @@ void PeerRegions::OnProbeResponse(const std::string& region, const core::Topolog
   }
   const core::ControllerView& remote = view->controller;
   peer.round_trip = now - sent;
+  peer.room_for_runs = view->room_for_runs;
   reported_position_ = std::max(reported_position_, TierPosition(remote.era, remote.revision));
   const std::pair leader(remote.log_id, remote.leader_epoch);
   if (std::exchange(peer.leader, leader) != leader) {

@@ -51,6 +51,8 @@ class PeerRegions {
     // The number of consecutive responses which said that it cannot reach this region.
     int reverse_failures = 0;
     Duration round_trip{};
+    // RegionsView::room_for_runs of its last response.
+    std::optional<std::uint64_t> room_for_runs;
     ClockDriftDetector clock;
     // The log id and epoch of the leader whose clock is being measured.
     std::pair<Id128, std::uint64_t> leader;

@@ -42,10 +42,10 @@ bool RegionController::Advance(BootTime now) {
   client_.ExpireRequests(now);
   const bool name_matches_log = membership_.CheckRegionName();
 
-  TierTxn txn(tier_.latest(), local_.name(), local_.machine().wall());
+  TierTxn txn(tier_.latest(), local_.name(), local_.machine().last_wall());
   RunAdminRequests(txn, now);
   const bool has_admin_changes = !admin_queue_.empty() && !txn.empty();
-  alarms_.Update(ListAlarms(now), local_.machine().wall(), membership_.last_error());
+  alarms_.Update(ListAlarms(now), local_.machine().last_wall(), membership_.last_error());
   // A new log grants nothing until the tier has said which names are aliases, so the first read
   // must not wait for a commit.
   if (AliasStateOf(local_.domains()) == AliasState::kNotJoined &&
@@ -58,10 +58,13 @@ bool RegionController::Advance(BootTime now) {
   }
   validity_.ExtendByPromises(peers_, now);
   validity_.LogLapses(now);
-  if (!name_matches_log) {
+  token_raiser_.Advance(now);
+  if (!name_matches_log || token_raiser_.IsBehind()) {
     return true;
   }
   peers_.Probe(local_.topology(), now);
+  run_sender_.Advance(now);
+  handover_.CancelStalledMoves(now);
   if (membership_.is_member()) {
     alias_restorer_.Advance(now);
   }
@@ -141,7 +144,7 @@ void RegionController::Plan(TierTxn& txn, BootTime now) {
     alias_recorder_.Plan(txn, now);
   }
   takeover_.PlanDueTakeovers(txn, now);
-  handover_.PlanReleases(txn);
+  handover_.PlanReleases(txn, now);
   namespaces_.PlanCleanup(txn, now);
   // Only a response may be logged, so a change that the watch has reported must be read at once.
   if (latest.meta.record.stopped || !latest.ToTopology().HasSameContent(local_.topology()) ||
@@ -194,6 +197,7 @@ void RegionController::OnTierResponse(std::uint64_t call, const etcd::Answer& re
   ReadTier(*result, request.expected, now);
   const RegionRecord* own = tier_.last_read().FindRegion(local_.name());
   const MembershipState state = membership_.state();
+  token_raiser_.OnTierRead(tier_.last_read());
   alias_restorer_.OnTierRead(
       tier_.last_read(), own,
       state != MembershipState::kTierLostState && state != MembershipState::kTierUnusable);
@@ -321,7 +325,7 @@ void RegionController::Describe(core::RegionsView& view, BootTime now) const {
                      .era = position.first,
                      .revision = position.second,
                      .renewed = renewer_.IsRenewed(now) && membership_.is_member()};
-  AlarmList alarms = alarms_.WithStartTimes(ListAlarms(now), local_.machine().wall());
+  AlarmList alarms = alarms_.WithStartTimes(ListAlarms(now), local_.machine().last_wall());
   for (const core::AlarmView& alarm : alarms) {
     view.controller.alarms.push_back(alarm.message);
   }
@@ -344,9 +348,10 @@ void RegionController::Describe(core::RegionsView& view, BootTime now) const {
   }
 }
 
-void RegionController::Describe(core::MovePlanView& plan, BootTime now) const {
+void RegionController::Describe(const std::string& domain, core::MovePlanView& plan,
+                                BootTime now) const {
   if (plan.refusal.empty()) {
-    plan.refusal = steering_.WhyNotMoveTo(plan.to, now);
+    plan.refusal = steering_.WhyNotMove(domain, plan.to, now);
   }
 }
 

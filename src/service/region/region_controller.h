@@ -33,9 +33,11 @@
 #include "service/region/peer_regions.h"
 #include "service/region/recovery_handler.h"
 #include "service/region/renewer.h"
+#include "service/region/run_sender.h"
 #include "service/region/steering_handler.h"
 #include "service/region/tier_cache.h"
 #include "service/region/tier_membership.h"
+#include "service/region/token_raiser.h"
 #include "service/region/transport.h"
 
 namespace holdfast::region {
@@ -79,10 +81,12 @@ class RegionController {
   const TierCache& tier() const { return tier_; }
   const TierMembership& membership() const { return membership_; }
   const DomainValidity& validity() const { return validity_; }
+  const DomainHandover& handover() const { return handover_; }
   const AliasRestorer& alias_restorer() const { return alias_restorer_; }
+  const TokenRaiser& token_raiser() const { return token_raiser_; }
   // These add what only the leader knows to a status response and to the metrics.
   void Describe(core::RegionsView& view, BootTime now) const;
-  void Describe(core::MovePlanView& plan, BootTime now) const;
+  void Describe(const std::string& domain, core::MovePlanView& plan, BootTime now) const;
   void Describe(engine::RegionStats& stats, BootTime now) const;
 
  private:
@@ -112,13 +116,15 @@ class RegionController {
   // Domains and aliases.
   DomainValidity validity_{local_, client_, tier_, membership_, renewer_};
   DomainTakeover takeover_{local_, tier_, renewer_, peers_};
-  DomainHandover handover_{local_, client_, tier_, renewer_};
+  RunSender run_sender_{local_, client_, peers_};
+  DomainHandover handover_{local_, client_, tier_, renewer_, run_sender_};
   AliasRecorder alias_recorder_{local_, client_, tier_.last_read()};
   AliasRestorer alias_restorer_{local_, client_};
+  TokenRaiser token_raiser_{local_, client_};
 
   // Operators.
   AdminQueue admin_queue_{client_, local_.name()};
-  SteeringHandler steering_{local_, client_, tier_, takeover_, validity_};
+  SteeringHandler steering_{local_, client_, tier_, takeover_, validity_, run_sender_};
   NamespaceHandler namespaces_{local_, client_, tier_, renewer_};
   AliasHandler aliases_{local_, client_, tier_, renewer_, alias_recorder_, alias_restorer_};
   RecoveryHandler recovery_{local_, client_, tier_, membership_, renewer_, alias_restorer_};

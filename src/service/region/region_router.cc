@@ -186,6 +186,11 @@ std::string RegionRouter::WhyNotLocal(const engine::Request& request) const {
   if (name == nullptr || member_.RouteOf() != engine::Route::kHere || !IsAboutLocks(request)) {
     return {};
   }
+  if (controller_.has_value() && controller_->token_raiser().IsBehind() && CanGrant(request)) {
+    return fmt::format(
+        "region {} has not yet raised its fencing tokens above those of its lost log",
+        local_.name());
+  }
   if (controller_.has_value() && controller_->alias_restorer().has_read_tier()) {
     return controller_->alias_restorer().WhyNotLocal(*name, clock_.Now());
   }
@@ -501,12 +506,21 @@ void RegionRouter::CheckReply(const OpenRequest& open, engine::Reply& reply, Boo
   if (error != nullptr || open.target != OpenRequest::Target::kThisNode) {
     return;
   }
+  // The leader has proposed that release because the domain had no records, so it confirms none.
+  const bool is_dropped = OutcomeIn<core::RunRecorded>(reply) != nullptr &&
+                          controller_.has_value() && controller_->handover().IsDroppingRuns();
+  if (is_dropped) {
+    reply.answer =
+        NamespaceError(ErrorCode::kUnknownOutcome,
+                       fmt::format("a domain is being handed over; {}", kOutcomeUnknown));
+    return;
+  }
   if (Serves(home.domain, home.epoch, now)) {
     reply.index += IndexBase(home.epoch);
     if (auto* outcome = std::get_if<core::Outcome>(&reply.answer)) {
       ExplainLostLease(member_.machine(), controller_->tier().last_read(), home.domain, *outcome);
     } else if (auto* plan = std::get_if<core::MovePlanView>(&std::get<core::View>(reply.answer))) {
-      controller_->Describe(*plan, now);
+      controller_->Describe(home.domain, *plan, now);
     }
     return;
   }

@@ -56,12 +56,28 @@ Steered SteeringHandler::DescribeOwnDomain(const core::Domain& domain, BootTime 
              : Steered::Pending(where + ", and " + validity_.WhyNotServed(domain.name));
 }
 
-std::string SteeringHandler::WhyNotMoveTo(const std::string& region, BootTime now) const {
-  if (region != local_.name() && tier_.latest().FindRegion(region) != nullptr &&
+Steered SteeringHandler::DescribeDrain(const std::string& domain) const {
+  std::string message = "domain " + domain + " is draining";
+  if (const std::string error = runs_.LastError(domain); !error.empty()) {
+    message += fmt::format(", and region {} has not taken its records of runs: {}",
+                           local_.StateOf(domain).successor, error);
+  } else if (!runs_.IsNearlyCopied(domain)) {
+    message += ", and its records of runs are being copied";
+  }
+  return Steered::Pending(std::move(message));
+}
+
+std::string SteeringHandler::WhyNotMove(const std::string& domain, const std::string& region,
+                                        BootTime now) const {
+  if (region == local_.name()) {
+    return {};
+  }
+  if (tier_.latest().FindRegion(region) != nullptr &&
       tier_.RegionUnchangedFor(region, now) > tier_.validity() / 2) {
     return "region " + region + " is not renewing in the global tier, so it may be down";
   }
-  return {};
+  const core::LocalDomainState* state = local_.domains().Find(domain);
+  return state == nullptr || state->successor == region ? "" : runs_.WhyNotCopy(domain, region);
 }
 
 // This only starts the drain, or cancels it if `to` is this region. DomainHandover does the rest.
@@ -74,15 +90,17 @@ std::optional<Steered> SteeringHandler::Move(AdminRequest& request, const core::
   }
   const std::string successor = to == local_.name() ? "" : to;
   if (state.successor == successor) {
-    return successor.empty() ? DescribeOwnDomain(domain, now)
-                             : Steered::Pending("domain " + domain.name + " is draining");
+    return successor.empty() ? DescribeOwnDomain(domain, now) : DescribeDrain(domain.name);
   }
-  if (std::string why_not = WhyNotMoveTo(to, now); !why_not.empty()) {
+  if (std::string why_not = WhyNotMove(domain.name, to, now); !why_not.empty()) {
     return Steered::Refused(std::move(why_not));
   }
   if (!successor.empty() && tier_.latest().FindRegion(to) != nullptr &&
       !tier_.latest().IsKnownToAllRegions(to)) {
     return Steered::Pending("not every region has seen yet that " + to + " has joined");
+  }
+  if (!successor.empty() && runs_.AwaitsProbes(domain.name)) {
+    return Steered::Pending("waiting for the other regions to respond");
   }
   const core::DrainDomain drain{{}, {domain.name, domain.epoch}, successor};
   client_.Propose({request.command.principal, {}, drain},
@@ -101,7 +119,7 @@ std::optional<Steered> SteeringHandler::Promote(const core::Domain& domain, bool
   if (!facts.known_to_all_regions) {
     return Steered::Refused("not every region has seen yet that " + local_.name() + " has joined");
   }
-  if (domain.released || force || HasOwnerExpired(facts)) {
+  if (facts.IsPartyToRelease() || force || HasOwnerExpired(facts)) {
     takeover_.PlanTakeover(domain, txn);
     return std::nullopt;
   }

@@ -10,6 +10,7 @@
 #include "service/region/domain_takeover.h"
 #include "service/region/domain_validity.h"
 #include "service/region/local_region.h"
+#include "service/region/run_sender.h"
 #include "service/region/tier_cache.h"
 
 namespace holdfast::region {
@@ -18,15 +19,21 @@ class SteeringHandler {
  public:
   // All arguments must outlive the handler.
   SteeringHandler(const LocalRegion& local, InternalClient& client, const TierCache& tier,
-                  const DomainTakeover& takeover, const DomainValidity& validity)
-      : local_(local), client_(client), tier_(tier), takeover_(takeover), validity_(validity) {}
+                  const DomainTakeover& takeover, const DomainValidity& validity,
+                  const RunSender& runs)
+      : local_(local),
+        client_(client),
+        tier_(tier),
+        takeover_(takeover),
+        validity_(validity),
+        runs_(runs) {}
 
   // Takes the next step of a SteerRegions other than kRecover, which may add changes to `txn`.
   // Returns nothing if it must be called again. The region must be a member of the tier.
   std::optional<core::Steered> Run(AdminRequest& request, TierTxn& txn, BootTime now) const;
 
-  // Returns why a move to this region would be refused now, or an empty string.
-  std::string WhyNotMoveTo(const std::string& region, BootTime now) const;
+  // Returns why a move of one of this region's domains would be refused now, or an empty string.
+  std::string WhyNotMove(const std::string& domain, const std::string& region, BootTime now) const;
 
  private:
   std::optional<core::Steered> Move(AdminRequest& request, const core::Domain& domain,
@@ -34,6 +41,7 @@ class SteeringHandler {
   std::optional<core::Steered> Promote(const core::Domain& domain, bool force, TierTxn& txn,
                                        BootTime now) const;
   std::optional<core::Steered> Remove(const std::string& region, TierTxn& txn) const;
+  core::Steered DescribeDrain(const std::string& domain) const;
   core::Steered DescribeOwnDomain(const core::Domain& domain, BootTime now) const;
 
   const LocalRegion& local_;
@@ -41,6 +49,7 @@ class SteeringHandler {
   const TierCache& tier_;
   const DomainTakeover& takeover_;
   const DomainValidity& validity_;
+  const RunSender& runs_;
 };
 
 // Makes all future fencing tokens of one of this region's domains exceed `floor`. Returns true once

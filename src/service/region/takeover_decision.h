@@ -9,7 +9,8 @@
 // A region takes over a domain that it does not serve in two cases:
 //
 // 1. Planned move. The owner has released the domain. The successor that the owner named takes it
-//    at once. If the successor has not done so within one validity, any region may.
+//    at once. If the successor has not done so within one validity, the owner takes it back. Only
+//    these two have the domain's records of runs, so any other region needs a promotion.
 //
 // 2. Promotion. The owner has gone silent. All of these must hold:
 //    - The owner's record has not changed for one validity, plus an allowance for clock drift.
@@ -69,6 +70,8 @@ struct TakeoverFacts {
   // Whether the owner has released the domain in a planned move, and whether for this region.
   bool released = false;
   bool released_to_this_region = false;
+  // Whether this region is that owner.
+  bool released_by_this_region = false;
   // For how long the domain's record in the tier has not changed.
   Duration domain_unchanged_for{};
   // Whether an operator has forbidden automatic promotions with `holdfast region freeze`.
@@ -79,6 +82,8 @@ struct TakeoverFacts {
   bool ownership_logged = false;
   // How long ago the current owner got the domain. Empty unless it got it by a promotion.
   std::optional<Duration> promoted_ago = {};
+
+  bool IsPartyToRelease() const { return released_to_this_region || released_by_this_region; }
 };
 
 // Either to take the domain over now, or the first reason not to.
@@ -109,10 +114,12 @@ inline TakeoverDecision DecideTakeover(const TakeoverFacts& facts) {
   if (!facts.known_to_all_regions) {
     return TakeoverDecision::kNotKnownToAllRegions;
   }
-  if (facts.released) {
-    return facts.released_to_this_region || facts.domain_unchanged_for >= facts.validity
-               ? TakeoverDecision::kTakeOver
-               : TakeoverDecision::kWaitForSuccessor;
+  if (facts.released && !facts.released_to_this_region &&
+      facts.domain_unchanged_for < facts.validity) {
+    return TakeoverDecision::kWaitForSuccessor;
+  }
+  if (facts.IsPartyToRelease()) {
+    return TakeoverDecision::kTakeOver;
   }
   if (facts.frozen) {
     return TakeoverDecision::kFrozen;

@@ -59,8 +59,8 @@ TEST_F(TakeoverDecisionTest, FreezeAndClockDriftStopOnlyTheAutomaticPromotion) {
   EXPECT_TRUE(HasOwnerExpired(facts_));
 }
 
-TEST_F(TakeoverDecisionTest, ReleasedDomainGoesToItsSuccessorAndAfterAValidityToAnyRegion) {
-  facts_.released = true;
+TEST_F(TakeoverDecisionTest, ReleasedDomainGoesToItsSuccessorAndAfterAValidityBackToItsOwner) {
+  facts_.released = facts_.released_by_this_region = true;
   facts_.frozen = true;
   facts_.owner_silent_for = {};
   facts_.domain_unchanged_for = Millis(5999);
@@ -70,6 +70,15 @@ TEST_F(TakeoverDecisionTest, ReleasedDomainGoesToItsSuccessorAndAfterAValidityTo
   facts_.domain_unchanged_for = {};
   facts_.released_to_this_region = true;
   EXPECT_EQ(Decide(), TakeoverDecision::kTakeOver);
+}
+
+TEST_F(TakeoverDecisionTest, ThirdRegionTakesAReleasedDomainOnlyFromASilentOwner) {
+  facts_.released = true;
+  EXPECT_EQ(Decide(), TakeoverDecision::kWaitForSuccessor);
+  facts_.domain_unchanged_for = Seconds(6);
+  EXPECT_EQ(Decide(), TakeoverDecision::kTakeOver);
+  facts_.owner_silent_for = {};
+  EXPECT_EQ(Decide(), TakeoverDecision::kOwnerNotExpired);
 }
 
 TEST_F(TakeoverDecisionTest, RegionThatOthersDoNotKnowTakesNothing) {

@@ -37,6 +37,12 @@ std::string RunRules::Judge(const core::Batch& batch, const core::Command& comma
   } else if (alias != nullptr && !alias->target.empty() && core::Succeeded(outcome)) {
     successes_.erase({alias->name, 0});
   }
+  if (const auto* piece = std::get_if<core::ImportRuns>(&command.body)) {
+    for (const core::CopiedRun& copied : piece->runs) {
+      successes_[{copied.name_space, piece->domain.epoch}][{copied.resource, copied.run.key}] = {
+          copied.lease_id, batch.time + copied.remaining};
+    }
+  }
   const auto successes = [&]() -> Successes& {
     return successes_[{command.name_space, command.domain_epoch}];
   };
@@ -44,10 +50,10 @@ std::string RunRules::Judge(const core::Batch& batch, const core::Command& comma
     return JudgeDue(successes(), std::get<core::CheckRun>(command.body), *due, batch.time);
   }
   if (const auto* done = std::get_if<core::RunDone>(&outcome)) {
-    const auto found = successes().find({*core::SubjectOf(command), done->key});
-    const bool has_record =
-        found != successes().end() && (backlog || batch.time <= found->second.until);
-    return has_record ? "" : done->key + " is done without a record";
+    const Key key{*core::SubjectOf(command), done->key};
+    return HasRecord(command.name_space, key, backlog ? Timestamp::min() : batch.time)
+               ? ""
+               : done->key + " is done without a record";
   }
   if (const auto* forget = std::get_if<core::ForgetRun>(&command.body)) {
     successes().erase({forget->resource, forget->key});
@@ -64,6 +70,14 @@ std::string RunRules::Judge(const core::Batch& batch, const core::Command& comma
   return leases_.contains({command.name_space, record->resource, record->lease_id})
              ? ""
              : record->key + " is recorded with a lease that is shared or not current";
+}
+
+bool RunRules::HasRecord(const std::string& name_space, const Key& key, Timestamp now) const {
+  return std::any_of(successes_.lower_bound({name_space, 0}),
+                     successes_.upper_bound({name_space, UINT64_MAX}), [&](const auto& epoch) {
+                       const auto found = epoch.second.find(key);
+                       return found != epoch.second.end() && now <= found->second.until;
+                     });
 }
 
 std::string RunRules::JudgeDue(const Successes& successes, const core::CheckRun& check,

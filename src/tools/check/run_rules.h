@@ -34,7 +34,11 @@ class RunRules final : public Rules {
   static std::string JudgeDue(const Successes& successes, const core::CheckRun& check,
                               const core::RunDue& due, Timestamp now);
 
-  // By namespace and domain epoch, because a domain begins each epoch without records.
+  // Whether the log has seen such a record, in any epoch of the namespace, that lasts until `now`.
+  bool HasRecord(const std::string& name_space, const Key& key, Timestamp now) const;
+
+  // By namespace and domain epoch, because an epoch may begin without the records of earlier ones.
+  // One log cannot show when it must have them, so sim::RegionJobs checks that.
   std::map<std::pair<std::string, std::uint64_t>, Successes> successes_;
   // The namespace, the lock and the ID of each lease that has not ended before this batch.
   std::set<std::tuple<std::string, std::string, Id128>> leases_;

@@ -2,6 +2,7 @@
 #include "tools/sim/multi_region.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include <fmt/core.h>
 
@@ -42,6 +43,10 @@ MultiRegionSim::MultiRegionSim(std::uint64_t seed, int regions, int nodes)
         }
         cluster.Tell(
             fmt::format("{} {} {}", EventKindName(event.kind), event.name_space, event.reason));
+        if (event.kind == core::DomainMessages::kBegun &&
+            event.reason.contains(core::move_cause::kPlannedMove)) {
+          planned_epochs_.emplace(event.name_space, std::stoull(event.value));
+        }
         if (event.kind == core::DomainMessages::kEnded &&
             std::any_of(batch.commands.begin(), batch.commands.end(), releases)) {
           cluster.Count("domain released");
@@ -206,6 +211,13 @@ std::uint64_t MultiRegionSim::ServedEpoch(int number, const std::string& domain)
 int MultiRegionSim::ServingRegion(const std::string& domain) const {
   const std::vector<check::DomainRules::Owner> serving = ListServingRegions(domain);
   return serving.empty() ? -1 : serving.front().region.front() - 'a';
+}
+
+bool MultiRegionSim::HasOnlyMoved(const std::string& domain, std::uint64_t from,
+                                  std::uint64_t to) const {
+  return std::ranges::all_of(std::views::iota(from + 1, to + 1), [&](std::uint64_t epoch) {
+    return planned_epochs_.contains({domain, epoch});
+  });
 }
 
 engine::WatchHub& MultiRegionSim::WatchesOf(int number, int node) {

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -69,6 +70,8 @@ class MultiRegionSim {
   std::uint64_t ServedEpoch(int region, const std::string& domain) const;
   // Returns the region that would serve the domain now, or -1.
   int ServingRegion(const std::string& domain) const;
+  // Returns whether each epoch of the domain after `from`, up to `to`, began with a planned move.
+  bool HasOnlyMoved(const std::string& domain, std::uint64_t from, std::uint64_t to) const;
   // For these two the node must be up.
   engine::WatchHub& WatchesOf(int region, int node);
   engine::RegionStats StatsOf(int region, int node) const;
@@ -108,6 +111,7 @@ class MultiRegionSim {
   std::map<std::pair<int, int>, BootTime> cut_until_;
   std::map<int, Slowness> slow_;
   check::DomainRules rules_;
+  std::set<std::pair<std::string, std::uint64_t>> planned_epochs_;
 };
 
 }  // namespace holdfast::sim

@@ -99,6 +99,8 @@ inline constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"failsafe-with-one-missing", Bug::kFailsafeWithOneMissing, RunKind::kRegions},
     {"promotion-blocks-nothing", Bug::kPromotionBlocksNothing, RunKind::kRegions},
     {"released-before-drained", Bug::kReleasedBeforeDrained, RunKind::kRegions},
+    {"move-skips-last-runs", Bug::kMoveSkipsLastRuns, RunKind::kRegions},
+    {"move-keeps-forgotten-run", Bug::kMoveKeepsForgottenRun, RunKind::kRegions},
     {"safe-after-expired", Bug::kSafeAfterExpired, RunKind::kAgents},
     {"dead-process-keeps-lock", Bug::kDeadProcessKeepsLock, RunKind::kAgents},
     {"grace-from-receipt", Bug::kGraceFromReceipt, RunKind::kAgents},
@@ -114,6 +116,7 @@ inline constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"restored-lease-renews", Bug::kRestoredLeaseRenews, RunKind::kMixed},
     {"restored-reader-renews", Bug::kRestoredReaderRenews, RunKind::kMixed},
     {"restore-keeps-generation", Bug::kRestoreKeepsGeneration, RunKind::kMixed},
+    {"floor-from-operator-only", Bug::kFloorFromOperatorOnly, RunKind::kMixed},
     {"reconnect-storm", Bug::kReconnectStorm, RunKind::kFleet},
     {"never-returns", Bug::kNeverReturns, RunKind::kFleet},
 });

@@ -13,6 +13,7 @@
 #include "service/core/domains/domains.h"
 #include "tools/sim/exemptions.h"
 #include "tools/sim/region_client.h"
+#include "tools/sim/region_jobs.h"
 #include "tools/sim/sharing.h"
 
 namespace holdfast::sim {
@@ -41,6 +42,7 @@ class RegionsRun {
       : options_(options),
         dice_(Dice(options.seed).Split(1)),
         shares_(dice_.Split(500).OneIn(3)),
+        runs_jobs_(Dice(options.seed).Split(501).OneIn(3)),
         sim_(DrawRegions(options.seed, dice_)) {
     sim_.latency = dice_.Between(Millis(10), Millis(100));
     sim_.options.token_step = dice_.OneIn(2) ? 40 : sim_.options.token_step;
@@ -65,6 +67,11 @@ class RegionsRun {
       if (dice_.OneIn(2) && !options.without.contains(fault.name)) {
         faults_.push_back(&fault);
       }
+      // The jobs test moves, so their runs have more of them.
+      if (runs_jobs_ && fault.inject == &RegionsRun::Move &&
+          !options.without.contains(fault.name)) {
+        faults_.insert(faults_.end(), 4, &fault);
+      }
     }
   }
 
@@ -73,6 +80,9 @@ class RegionsRun {
     SetUpRegions();
     for (int i = 0; i < options_.clients; ++i) {
       StartClient(i);
+    }
+    if (runs_jobs_) {
+      jobs_.Start();
     }
     const BootTime end = sim_.now() + options_.faults_for;
     for (BootTime next = sim_.now(); sim_.now() < end && IsHealthy(); site().RunFor(kRegionsStep)) {
@@ -286,6 +296,7 @@ class RegionsRun {
     }
     sim_.Kill(region);
     sim_.LoseLog(region);
+    jobs_.OnLogLost();
     sim_.Start(region);
     Later(dice_.UpTo(Seconds(10)), [this, region] { Recover(region); });
   }
@@ -332,6 +343,7 @@ class RegionsRun {
     for (RegionClient& client : clients_) {
       client.Stop();
     }
+    jobs_.Stop();
     for (int region = 0; region < sim_.size(); ++region) {
       sim_.Start(region);
     }
@@ -377,7 +389,9 @@ class RegionsRun {
   const RunOptions& options_;
   Dice dice_;
   const bool shares_;
+  const bool runs_jobs_;
   MultiRegionSim sim_;
+  RegionJobs jobs_{sim_, {kNamespaces.begin(), kNamespaces.end()}, Dice(options_.seed).Split(502)};
   HoldChecker holds_{sim_.site()};
   std::map<core::Token, std::uint64_t> epochs_;  // In which epoch each token was granted.
   std::vector<const Fault*> faults_;
@@ -422,6 +436,7 @@ const std::vector<std::string>& RareEventsOfRegions() {
                                                   "reader refused behind a waiter",
                                                   "domain promoted",
                                                   "domain released",
+                                                  "run checked after a move",
                                                   "served by promises",
                                                   "renewal done and not answered",
                                                   "recovered",

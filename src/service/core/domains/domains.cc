@@ -7,6 +7,7 @@
 
 #include "common/base/planted.h"
 #include "service/core/checks.h"
+#include "service/core/domains/run_copies.h"
 
 namespace holdfast::core {
 namespace {
@@ -56,6 +57,7 @@ Done Domains::Run(Context& context, const Origin& /*from*/, const LearnTopology&
       states_.erase(domain.name);
     }
   }
+  run_copies_.DropOutdated(topology_);
   return {};
 }
 
@@ -89,6 +91,7 @@ void Domains::UpdateDomain(Context& context, const Domain& domain, const Domain*
     before = nullptr;
     if (state.active) {
       state.quiet_until = Planted(Bug::kGateTwoSkipped) ? Timestamp::min() : promised_until_;
+      run_copies_.Adopt(context, domain);
       EmitEvent(context, DomainMessages::kBegun, domain.epoch, move);
     }
   }
@@ -115,6 +118,7 @@ void Domains::EndDomain(Context& context, LocalDomainState& state, const DomainM
   if (!std::exchange(state.active, false)) {
     return;
   }
+  run_copies_.Retain(context, {move.domain, state.epoch});
   for (const NamespaceId id : namespaces_.OfDomain(move.domain)) {
     BeginSweep(id, {});
     namespaces_.Close(id);
@@ -154,6 +158,10 @@ Promised Domains::Run(Context& context, const Origin& /*from*/, const NoPromote&
 
 Done Domains::Run(Context& context, const Origin& /*from*/, const DrainDomain& command) {
   if (LocalDomainState* state = FindActive(command.domain); state != nullptr) {
+    // An earlier successor may have a copy, which the leader then replaces by an empty one.
+    if (run_copies_.NeedsCopy(command.domain.name)) {
+      run_copies_.Invalidate(context, command.domain.name);
+    }
     state->successor = command.successor;
     changed_at_ = context.index;
     UpdateDraining(*FindByName(topology_.domains, command.domain.name), *state);
@@ -197,6 +205,21 @@ Done Domains::Run(Context& context, const Origin& /*from*/, const ReleaseDomain&
               {command.domain.name, 0, move_cause::kPlannedMove, region_, state->successor});
     state->released = true;
   }
+  return {};
+}
+
+RunsImported Domains::Run(Context& context, const Origin& /*from*/, const ImportRuns& command) {
+  const Domain* domain = topology_.FindDomain(command.domain.name);
+  if (command.tier_id != topology_.id || domain == nullptr ||
+      domain->epoch != command.domain.epoch || domain->owner == region_ ||
+      Find(domain->name)->active) {
+    return {"its log does not show the domain's current owner yet"};
+  }
+  return run_copies_.Import(context, *domain, command);
+}
+
+Done Domains::Run(Context& /*context*/, const Origin& /*from*/, const RaiseTokens& command) {
+  next_floor_ = std::max(next_floor_, command.floor);
   return {};
 }
 
@@ -345,7 +368,8 @@ MovePlanView Domains::Answer(const Look& /*look*/, const PlanMove& query) const 
       if (const NamespaceId id = namespaces_.Find(entry.name); id != 0) {
         const Namespace& usage = namespaces_.At(id);
         plan.namespaces.push_back({entry.name, usage.holds, usage.waiters, usage.sessions,
-                                   entry.promotion_block > Duration{}});
+                                   entry.promotion_block > Duration{},
+                                   run_copies_.CountIn(entry.name)});
       }
     }
   }

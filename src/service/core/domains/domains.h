@@ -18,6 +18,8 @@
 
 namespace holdfast::core {
 
+class RunCopies;
+
 // The state of one domain in this log. The log has one for every domain, whoever owns it.
 struct LocalDomainState {
   // The highest epoch that the log knows, and when the log learned of it.
@@ -42,14 +44,16 @@ class Domains final : public Part {
   static constexpr std::uint32_t kFirstLevel = DomainMessages::kFirstLevel;
   using Aliases = absl::btree_map<std::string, std::string, std::less<>>;
 
-  Domains(Namespaces& namespaces, Sessions& sessions, Locks& locks)
-      : namespaces_(namespaces), sessions_(sessions), locks_(locks) {}
+  Domains(Namespaces& namespaces, Sessions& sessions, Locks& locks, RunCopies& run_copies)
+      : namespaces_(namespaces), sessions_(sessions), locks_(locks), run_copies_(run_copies) {}
 
   // These apply the messages that messages.h describes.
   Done Run(Context& context, const Origin& from, const LearnTopology& command);
   Promised Run(Context& context, const Origin& from, const NoPromote& command);
   Done Run(Context& context, const Origin& from, const DrainDomain& command);
   Done Run(Context& context, const Origin& from, const ReleaseDomain& command);
+  RunsImported Run(Context& context, const Origin& from, const ImportRuns& command);
+  Done Run(Context& context, const Origin& from, const RaiseTokens& command);
   Done Run(Context& context, const Origin& from, const NoteLapse& command);
   NamespaceChanged Run(Context& context, const Origin& from, const SetAlias& command);
   static Steered Run(Context& context, const Origin& from, const SteerRegions& command);
@@ -125,6 +129,7 @@ class Domains final : public Part {
   Namespaces& namespaces_;
   Sessions& sessions_;
   Locks& locks_;
+  RunCopies& run_copies_;
   std::string region_;
   Topology topology_;
   absl::btree_map<std::string, LocalDomainState, std::less<>> states_;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/core/domains/messages.h"
+#include "service/core/runs/fields.h"
 
 namespace holdfast::core {
 
@@ -73,6 +74,25 @@ void Show(S& s, const ReleaseDomain& c) {
 }
 
 template <typename A>
+void Archive(A& a, ImportRuns& c) {
+  a(c.tier_id, c.domain, c.version, c.after, c.runs);
+}
+template <typename S>
+void Show(S& s, const ImportRuns& c) {
+  Show(s, c.domain);
+  s("runs", static_cast<std::uint64_t>(c.runs.size()));
+}
+
+template <typename A>
+void Archive(A& a, RaiseTokens& c) {
+  a(c.floor);
+}
+template <typename S>
+void Show(S& s, const RaiseTokens& c) {
+  s("floor", c.floor);
+}
+
+template <typename A>
 void Archive(A& a, NoteLapse& c) {
   a(c.domains);
 }
@@ -121,6 +141,16 @@ void Show(S& s, const Promised& o) {
 }
 
 template <typename A>
+void Archive(A& a, RunsImported& o) {
+  a(o.refusal, o.through);
+}
+template <typename S>
+void Show(S& s, const RunsImported& o) {
+  s.Word("outcome", o.Succeeded() ? "IMPORTED" : "REFUSED");
+  s.IfAny("message", o.refusal);
+}
+
+template <typename A>
 void Archive(A& a, Steered& o) {
   a(o.result, o.message);
 }
@@ -166,12 +196,18 @@ template <typename A>
 void Archive(A& a, RegionsDetails& v) {
   a(v.alarms, v.moves, v.voters);
 }
-// Only a view that has details has that field.
+// Only a view that has details, or a field after them, has that field.
 template <typename A>
 void Archive(A& a, RegionsView& v) {
   a(v.region, v.topology, v.active_domains, v.aliases, v.controller);
-  if (A::kReading || v.details.has_value()) {
+  if (A::kReading || v.details.has_value() || v.room_for_runs.has_value()) {
     a.Later(v.details);
+  }
+}
+template <typename A>
+void ArchiveAdded(A& a, RegionsView& v, std::uint32_t level) {
+  if (level >= kRunCopiesLevel) {
+    a(v.room_for_runs);
   }
 }
 template <typename S>
@@ -197,6 +233,14 @@ void Show(S& s, const NamespaceUsageView& v) {
 template <typename A>
 void Archive(A& a, MovePlanView& v) {
   a(v.from, v.to, v.refusal, v.namespaces);
+}
+template <typename A>
+void ArchiveAdded(A& a, MovePlanView& v, std::uint32_t level) {
+  if (level >= kRunCopiesLevel) {
+    for (NamespaceUsageView& usage : v.namespaces) {
+      a(usage.runs);
+    }
+  }
 }
 template <typename S>
 void Show(S& s, const MovePlanView& v) {

@@ -114,6 +114,24 @@ Status Check(const ReleaseDomain& command) {
   return CheckDomainName(command.domain.name);
 }
 
+Status Check(const ImportRuns& command) {
+  std::uint64_t previous = command.after;
+  const auto check = [&](const CopiedRun& record) -> Status {
+    if (DomainOf(record.name_space) != command.domain.name ||
+        record.number <= std::exchange(previous, record.number)) {
+      return InvalidArgument("runs", "records of this domain, in order",
+                             "a record belongs to another domain, or is out of order");
+    }
+    return CheckCopiedRun(record);
+  };
+  return First({CheckDomainName(command.domain.name),
+                CheckEach(command.runs, kRunsPerPieceMax, "runs", check)});
+}
+
+Status Check(const RaiseTokens& command) {
+  return CheckTokenRange(command.floor, "floor");
+}
+
 Status Check(const NoteLapse& command) {
   return CheckEach(command.domains, kDomainsMax, "domains", CheckDomainName);
 }

@@ -3,6 +3,7 @@
 // explains the terms.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -12,10 +13,16 @@
 #include "holdfast/result.h"
 #include "service/core/domains/topology.h"
 #include "service/core/facts.h"
+#include "service/core/runs/messages.h"
 
 namespace holdfast::core {
 
 inline constexpr std::size_t kAliasesMax = 1024;
+
+// The first feature level at which the records of runs move along with their domain.
+inline constexpr std::uint32_t kRunCopiesLevel = 8;
+// The most records in one ImportRuns.
+inline constexpr std::size_t kRunsPerPieceMax = 2048;
 
 // The base of the messages that concern no particular namespace or resource.
 struct AboutRegions {
@@ -67,6 +74,32 @@ struct ReleaseDomain : AboutRegions {
   static constexpr CommandFacts kFacts{
       .name = "release_domain", .in_namespace = false, .engine_only = true};
   DomainEpoch domain;
+};
+
+// One piece of a domain's records of runs, which its owner copies to the successor during a planned
+// move (rule G7). A piece may be repeated, and may arrive late.
+struct ImportRuns : AboutRegions {
+  static constexpr CommandFacts kFacts{.name = "import_runs",
+                                       .at_agent = AtAgent::kRefuse,
+                                       .caller_holds = Held::kNothing,
+                                       .in_namespace = false,
+                                       .takes_space = true,
+                                       .first_level = kRunCopiesLevel};
+  Id128 tier_id{};
+  DomainEpoch domain;
+  // It rises when the owner removes a record early. A higher version starts the copy again.
+  std::uint64_t version = 0;
+  // The piece continues a copy that has all records up to this number.
+  std::uint64_t after = 0;
+  std::vector<CopiedRun> runs;  // Ordered by number.
+};
+
+// Makes all later fencing tokens higher than `floor`. A log that replaces a region's lost one gets
+// this floor from the global tier (rule G12).
+struct RaiseTokens : AboutRegions {
+  static constexpr CommandFacts kFacts{
+      .name = "raise_tokens", .in_namespace = false, .engine_only = true, .first_level = 8};
+  Token floor = 0;
 };
 
 // Lists all domains whose validity has ended at the leader, so that every node can end their
@@ -132,6 +165,16 @@ struct Promised {
   std::vector<DomainEpoch> domains;
 
   bool Succeeded() const { return !domains.empty(); }
+};
+
+// The result of ImportRuns.
+struct RunsImported {
+  // Why the piece was not stored, or empty.
+  std::string refusal = {};
+  // Without a refusal, the copy of that version now has all records up to this number.
+  std::uint64_t through = 0;
+
+  bool Succeeded() const { return refusal.empty(); }
 };
 
 enum class SteerResult : std::uint8_t {
@@ -245,6 +288,10 @@ struct RegionsView {
   std::vector<AliasView> aliases = {};
   ControllerView controller = {};
   std::optional<RegionsDetails> details = {};  // Set only if the query asked for it.
+  // How many more records of runs the log can store. It is not set if the log cannot import any.
+  std::optional<std::uint64_t> room_for_runs = {};
+
+  std::uint32_t AddedFieldsLevel() const { return room_for_runs.has_value() ? kRunCopiesLevel : 0; }
 };
 
 // The dry run of a move. It goes to the region that owns the domain.
@@ -255,13 +302,14 @@ struct PlanMove : AboutRegions {
   std::string region;  // The region that would get the domain.
 };
 
-// What a move would end in one namespace.
+// What a move would end in one namespace, and what it would take along.
 struct NamespaceUsageView {
   std::string name = {};
   std::uint64_t holds = 0;
   std::uint64_t waiters = 0;
   std::uint64_t sessions = 0;
-  bool drains = false;  // Whether the move revokes its locks and waits for them to end.
+  bool drains = false;     // Whether the move revokes its locks and waits for them to end.
+  std::uint64_t runs = 0;  // The records of runs, which move along.
 };
 
 struct MovePlanView {
@@ -269,6 +317,11 @@ struct MovePlanView {
   std::string to = {};
   std::string refusal = {};  // Why the move would be refused, or empty.
   std::vector<NamespaceUsageView> namespaces = {};
+
+  std::uint32_t AddedFieldsLevel() const {
+    const auto has_runs = [](const NamespaceUsageView& usage) { return usage.runs > 0; };
+    return std::ranges::any_of(namespaces, has_runs) ? kRunCopiesLevel : 0;
+  }
 };
 
 // These validate names, ranges and counts before a message is journaled.
@@ -277,6 +330,8 @@ Status Check(const LearnTopology& command);
 Status Check(const NoPromote& command);
 Status Check(const DrainDomain& command);
 Status Check(const ReleaseDomain& command);
+Status Check(const ImportRuns& command);
+Status Check(const RaiseTokens& command);
 Status Check(const NoteLapse& command);
 Status Check(const SetAlias& command);
 Status Check(const SteerRegions& command);
@@ -289,8 +344,8 @@ struct DomainMessages {
   static constexpr std::uint32_t kFirstLevel = 4;
   using Commands = Tagged<Tag<769, LearnTopology>, Tag<770, NoPromote>, Tag<771, DrainDomain>,
                           Tag<772, ReleaseDomain>, Tag<773, NoteLapse>, Tag<774, SetAlias>,
-                          Tag<775, SteerRegions>>;
-  using Outcomes = Tagged<Tag<769, Promised>, Tag<770, Steered>>;
+                          Tag<775, SteerRegions>, Tag<776, ImportRuns>, Tag<777, RaiseTokens>>;
+  using Outcomes = Tagged<Tag<769, Promised>, Tag<770, Steered>, Tag<771, RunsImported>>;
   using Queries = Tagged<Tag<769, DescribeRegions>, Tag<770, PlanMove>>;
   using Views = Tagged<Tag<769, RegionsView>, Tag<770, MovePlanView>>;
 

@@ -117,6 +117,11 @@ void Show(S& s, const RunView& v) {
 }
 
 template <typename A>
+void Archive(A& a, CopiedRun& r) {
+  a(r.number, r.name_space, r.resource, r.principal, r.lease_id, r.run, r.remaining);
+}
+
+template <typename A>
 void Archive(A& a, RunsView& v) {
   a(v.runs, v.next);
 }

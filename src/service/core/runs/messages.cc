@@ -12,7 +12,6 @@ namespace holdfast::core {
 namespace {
 
 constexpr Duration kRunPeriodMax = 366 * Seconds(86'400);
-constexpr Duration kRunRememberMax = 3650 * Seconds(86'400);
 constexpr std::size_t kTimeZoneBytesMax = 64;
 
 Status CheckRunKey(const std::string& key, Duration remember) {
@@ -107,6 +106,14 @@ Status Check(const ListRuns& query) {
   return First({prefix.ok() ? Status() : Status(prefix.error()),
                 CheckRange(query.page_size, 0, kListPageMax, "page_size"),
                 CheckText(query.from, 2 * kLockNameBytesMax, "page_token")});
+}
+
+Status CheckCopiedRun(const CopiedRun& record) {
+  return First({ValidateNamespace(record.name_space), ValidateLockName(record.resource),
+                CheckRange(record.principal.size(), 0, kPrincipalBytesMax, "principal"),
+                CheckRange(record.run.key.size(), 1, kRunKeyBytesMax, "key"),
+                CheckTokenRange(record.run.token, "fencing_token"),
+                CheckRange(record.remaining, Duration{}, kRunRememberMax, "remaining")});
 }
 
 }  // namespace holdfast::core

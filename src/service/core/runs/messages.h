@@ -17,6 +17,7 @@
 namespace holdfast::core {
 
 inline constexpr std::size_t kRunKeyBytesMax = 256;
+inline constexpr Duration kRunRememberMax = 3650 * Seconds(86'400);
 
 // The first feature level whose messages have calendar periods and a job's last success.
 inline constexpr std::uint32_t kCalendarLevel = 7;
@@ -58,7 +59,7 @@ struct CheckRun {
   std::string key = {};
   Duration remember{};
   Duration period{};  // 0 means that the caller has chosen the key.
-  // The leader's wall clock, which the engine sets. Unlike the time of a batch it may fall.
+  // The leader's wall clock, which the engine sets. It may fall.
   WallTime stamp{};
   std::optional<CallPeriod> call = {};
 
@@ -147,12 +148,24 @@ struct RunsView {
   std::string next;           // The number and the lock of the next record, as NUMBER@LOCK.
 };
 
+// A record on its way to another region's log.
+struct CopiedRun {
+  std::uint64_t number = 0;  // Its position among the records of the log that it comes from.
+  std::string name_space;
+  std::string resource;
+  std::string principal;  // Whose limit it counts against. It is empty if the record has expired.
+  Id128 lease_id{};
+  RunDone run;
+  Duration remaining{};  // It is 0 for a last success that has expired.
+};
+
 Error NoRecordError(const std::string& resource, const std::string& key);
 
 Status Check(const CheckRun& command);
 Status Check(const RecordRun& command);
 Status Check(const ForgetRun& command);
 Status Check(const ListRuns& query);
+Status CheckCopiedRun(const CopiedRun& record);
 
 struct RunMessages {
   static constexpr std::uint32_t kPart = 8;

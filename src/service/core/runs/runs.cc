@@ -5,6 +5,7 @@
 #include <charconv>
 #include <functional>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "common/base/check.h"
@@ -35,7 +36,7 @@ Outcome Runs::Run(Context& /*context*/, const Origin& from, const CheckRun& comm
                    ? RunDue{command.key, command.remember}
                    : RunDue{KeyOfPeriod(command.stamp, command.period), 2 * command.period};
   for (const std::string& key : {due.key, command.key}) {
-    if (const Success* found = FindUnexpired({from.name_space, command.resource, key})) {
+    if (const Success* found = FindUnexpired({StoreOf(from.name_space), command.resource, key})) {
       return RunDone{key, found->owner, found->token, found->at};
     }
   }
@@ -47,7 +48,7 @@ Outcome Runs::Run(Context& /*context*/, const Origin& from, const CheckRun& comm
 
 Outcome Runs::Run(Context& context, const Origin& from, const RecordRun& command) {
   const NamespaceId id = from.name_space;
-  Key key{id, command.resource, command.key};
+  Key key{StoreOf(id), command.resource, command.key};
   if (const Success* earlier = FindUnexpired(key);
       earlier != nullptr && earlier->lease_id == command.lease_id) {
     return RunRecorded{true};
@@ -61,13 +62,8 @@ Outcome Runs::Run(Context& context, const Origin& from, const RecordRun& command
           WhyNoRoom(from, namespaces_.At(id).policy.holds_per_tenant, kResourcesMax)) {
     return std::move(*refused);
   }
-  if (const auto earlier = successes_.find(key); earlier != successes_.end()) {
-    Forget(context.timers, earlier);
-  }
-  if (const auto last = FindLast(id, command.resource); last && (*last)->second.HasExpired()) {
-    Forget(context.timers, *last);
-  }
-  const Slot tenant = namespaces_.TenantOf(id, from.principal);
+  MakeWayFor(context.timers, key);
+  const Slot tenant = namespaces_.TenantOf(StoreOf(id), from.principal);
   if (tenant == kNoSlot) {
     return RefusalAtLimit(RefusalCode::kStateFull, "tenants", kTenantsMax);
   }
@@ -81,7 +77,7 @@ Outcome Runs::Run(Context& context, const Origin& from, const RecordRun& command
 }
 
 RunForgotten Runs::Run(Context& context, const Origin& from, const ForgetRun& command) {
-  const auto found = successes_.find({from.name_space, command.resource, command.key});
+  const auto found = successes_.find({StoreOf(from.name_space), command.resource, command.key});
   if (found == successes_.end()) {
     return {false};
   }
@@ -90,17 +86,18 @@ RunForgotten Runs::Run(Context& context, const Origin& from, const ForgetRun& co
 }
 
 RunsView Runs::Answer(const Look& look, const ListRuns& query) const {
-  Position start{look.name_space, query.prefix, 0};
+  const NamespaceId store = StoreOf(look.name_space);
+  Position start{store, query.prefix, 0};
   if (const std::string_view from = query.from; !from.empty()) {
     std::uint64_t number = 0;
     std::from_chars(from.begin(), from.end(), number);
-    start = std::max(start, Position{look.name_space, from.substr(from.find('@') + 1), number});
+    start = std::max(start, Position{store, from.substr(from.find('@') + 1), number});
   }
   RunsView view;
   std::size_t bytes = 0;
   for (auto at = by_lock_.lower_bound(start); at != by_lock_.end(); ++at) {
     const auto [id, resource, number] = at->first;
-    if (id != look.name_space || !resource.starts_with(query.prefix)) {
+    if (id != store || !resource.starts_with(query.prefix)) {
       break;
     }
     if (view.runs.size() == PageSizeOf(query.page_size) || bytes >= kTextBytesPerPage) {
@@ -117,8 +114,104 @@ RunsView Runs::Answer(const Look& look, const ListRuns& query) const {
 }
 
 std::optional<RunView> Runs::ViewLastSuccess(const Look& look, const std::string& resource) const {
-  const auto last = FindLast(look.name_space, resource);
+  const auto last = FindLast(StoreOf(look.name_space), resource);
   return last.has_value() ? std::optional(ViewOf(*last, look.as_of)) : std::nullopt;
+}
+
+std::uint64_t Runs::Count(NamespaceId id) const {
+  const auto numbers = numbers_by_store_.find(StoreOf(id));
+  return numbers == numbers_by_store_.end() ? 0 : numbers->second.size();
+}
+
+bool Runs::HasUnexpired(NamespaceId id) const {
+  const auto numbers = numbers_by_store_.find(StoreOf(id));
+  return numbers != numbers_by_store_.end() &&
+         !std::ranges::all_of(numbers->second,
+                              [&](std::uint64_t number) { return expired_.contains(number); });
+}
+
+std::uint64_t Runs::Room() const {
+  return kRunsMax - std::min(kRunsMax, successes_.size() - expired_.size());
+}
+
+void Runs::Pin(NamespaceId id) {
+  if (pins_.try_emplace(namespaces_.At(id).name, id).second) {
+    namespaces_.Keep(id);
+  }
+}
+
+void Runs::Unpin(std::string_view name) {
+  if (const auto pin = pins_.find(name); pin != pins_.end()) {
+    const NamespaceId id = pin->second;
+    HF_CHECK(namespaces_.At(id).deleted, "a pin ends only after its namespace has closed");
+    pins_.erase(pin);
+    namespaces_.Drop(id);
+    swept_at_.reset();
+  }
+}
+
+std::vector<CopiedRun> Runs::Export(const std::vector<NamespaceId>& ids, std::uint64_t after,
+                                    std::size_t count_max, std::size_t bytes_max,
+                                    Timestamp now) const {
+  std::vector<std::uint64_t> numbers;
+  for (const NamespaceId id : ids) {
+    if (const auto found = numbers_by_store_.find(StoreOf(id)); found != numbers_by_store_.end()) {
+      numbers.append_range(
+          std::ranges::subrange(found->second.upper_bound(after), found->second.end()) |
+          std::views::take(count_max));
+    }
+  }
+  std::ranges::sort(numbers);
+  std::vector<CopiedRun> records;
+  std::size_t bytes = 0;
+  for (const std::uint64_t number : numbers) {
+    if (records.size() == count_max || bytes >= bytes_max) {
+      break;
+    }
+    const auto at = by_number_.at(number);
+    const Success& success = at->second;
+    RunView view = ViewOf(at, now);
+    const CopiedRun& record = records.emplace_back(
+        number, namespaces_.At(std::get<NamespaceId>(at->first)).name, std::move(view.resource),
+        success.HasExpired() ? "" : namespaces_.TenantAt(success.tenant).principal,
+        success.lease_id, std::move(view.run),
+        // A record is valid up to and including its last instant.
+        success.HasExpired() ? Duration{} : std::max(view.remaining, Duration(1)));
+    bytes += record.name_space.size() + record.resource.size() + record.principal.size() +
+             record.run.key.size() + record.run.owner.size();
+  }
+  return records;
+}
+
+// The tenant's limit does not apply, because the other log has admitted the record under it.
+bool Runs::Import(Context& context, const CopiedRun& record) {
+  const auto pin = pins_.find(record.name_space);
+  HF_CHECK(pin != pins_.end(), "a record is imported under a pinned name");
+  Key key{pin->second, record.resource, record.run.key};
+  MakeWayFor(context.timers, key);
+  Success success{
+      0, kNoSlot, record.lease_id, record.run.token, record.run.owner, record.run.succeeded_at};
+  if (record.remaining > Duration{}) {
+    success.tenant = Room() == 0 ? kNoSlot : namespaces_.TenantOf(pin->second, record.principal);
+    if (success.tenant == kNoSlot) {
+      return false;
+    }
+    success.forget_at = context.now + record.remaining;
+  }
+  success.number = ++last_number_;
+  Add(context.timers, std::move(key), std::move(success));
+  LimitExpired(context.timers);
+  return true;
+}
+
+NamespaceId Runs::StoreOf(NamespaceId id) const {
+  const auto pin = pins_.find(namespaces_.At(id).name);
+  return pin == pins_.end() ? id : pin->second;
+}
+
+bool Runs::IsPinned(NamespaceId id) const {
+  const auto pin = pins_.find(namespaces_.At(id).name);
+  return pin != pins_.end() && pin->second == id;
 }
 
 Runs::Position Runs::PositionOf(Successes::const_iterator at) {
@@ -150,7 +243,7 @@ std::optional<Runs::Successes::iterator> Runs::FindLast(NamespaceId id,
 std::optional<Refused> Runs::WhyNoRoom(const Origin& from, std::uint64_t tenant_allowance,
                                        std::uint64_t service_allowance) const {
   const std::uint64_t limit = namespaces_.At(from.name_space).policy.runs_per_tenant;
-  const Slot tenant = namespaces_.FindTenant(from.name_space, from.principal);
+  const Slot tenant = namespaces_.FindTenant(StoreOf(from.name_space), from.principal);
   if ((tenant == kNoSlot ? 0 : namespaces_.TenantAt(tenant).runs) >= limit + tenant_allowance) {
     return RefusalAtLimit(RefusalCode::kTenantLimit, "runs_per_tenant", limit);
   }
@@ -158,6 +251,22 @@ std::optional<Refused> Runs::WhyNoRoom(const Origin& from, std::uint64_t tenant_
     return RefusalAtLimit(RefusalCode::kStateFull, "runs", kRunsMax);
   }
   return std::nullopt;
+}
+
+void Runs::MakeWayFor(Timers& timers, const Key& key) {
+  if (const auto earlier = successes_.find(key); earlier != successes_.end()) {
+    Forget(timers, earlier);
+  }
+  const auto& [id, resource, run_key] = key;
+  if (const auto last = FindLast(id, resource); last && (*last)->second.HasExpired()) {
+    Forget(timers, *last);
+  }
+}
+
+void Runs::LimitExpired(Timers& timers) {
+  if (expired_.size() > kExpiredRunsMax) {
+    Forget(timers, by_number_.at(*expired_.begin()));
+  }
 }
 
 void Runs::Add(Timers& timers, Key key, Success success) {
@@ -173,6 +282,7 @@ void Runs::Add(Timers& timers, Key key, Success success) {
   HF_CHECK(is_new, "a key has one record");
   by_number_.emplace(at->second.number, at);
   by_lock_.emplace(PositionOf(at), at);
+  numbers_by_store_[std::get<NamespaceId>(at->first)].insert(at->second.number);
 }
 
 void Runs::Expire(Timers& timers, Success& success) {
@@ -191,7 +301,13 @@ Runs::Successes::iterator Runs::Forget(Timers& timers, Successes::iterator at) {
   expired_.erase(success.number);
   by_number_.erase(success.number);
   by_lock_.erase(PositionOf(at));
-  namespaces_.Drop(std::get<NamespaceId>(at->first));
+  const NamespaceId id = std::get<NamespaceId>(at->first);
+  auto& numbers = numbers_by_store_.at(id);
+  numbers.erase(success.number);
+  if (numbers.empty()) {
+    numbers_by_store_.erase(id);
+  }
+  namespaces_.Drop(id);
   return successes_.erase(at);
 }
 
@@ -206,9 +322,7 @@ bool Runs::OnTimer(Context& context, const Timer& timer) {
     return true;
   }
   Expire(context.timers, at->second);
-  if (expired_.size() > kExpiredRunsMax) {
-    Forget(context.timers, by_number_.at(*expired_.begin()));
-  }
+  LimitExpired(context.timers);
   return true;
 }
 
@@ -218,7 +332,7 @@ void Runs::OnBatchEnd(Context& context) {
   }
   for (auto at = successes_.begin(); at != successes_.end();) {
     const NamespaceId id = std::get<NamespaceId>(at->first);
-    if (!namespaces_.At(id).deleted) {
+    if (!namespaces_.At(id).deleted || IsPinned(id)) {
       at = successes_.lower_bound({id + 1, {}, {}});
     } else if (context.due_left == 0) {
       return;

@@ -109,7 +109,8 @@ struct MovePlan {
     std::uint64_t locks = 0;
     std::uint64_t waiters = 0;
     std::uint64_t sessions = 0;
-    bool drains = false;  // The move revokes these locks and waits until they have ended.
+    bool drains = false;     // The move revokes these locks and waits until they have ended.
+    std::uint64_t runs = 0;  // The records of runs, which move along.
   };
   std::string from;
   std::string refusal;  // Why the move would be refused now, or empty.
