@@ -66,8 +66,8 @@ add_folders(common base storage auth plot net tls/session tls grpc metrics http 
             process csv compression)
 add_folders(gossip protocol transport)
 add_folders(client bucket library exec connect)
-add_folders(service core codec journal engine replication replication/etcd replication/peers rights region quota
-                    redis_locks kubernetes relay limits observe api/json api console front front/grpc front/http
+add_folders(service core codec journal engine replication replication/etcd replication/peers restore rights region
+                    quota redis_locks kubernetes relay limits observe api/json api console front front/grpc front/http
                     front/resp cluster server cluster/supervisor cluster/setup cluster/bootstrap)
 add_folders(agent limiter quota resp envoy sessions daemon)
 add_folders(tools check verify scheduler quota_sim demo demo/console demo/locks demo/quota demo/regions)

@@ -145,7 +145,7 @@ TEST_F(ClusterRecoveryTest, WithEveryDiskLostTokensGoOnAboveTheFloorThatEtcdKept
 TEST_F(ClusterRecoveryTest, TokensOfTheLastMomentCountToo) {
   RunAndStop();
   options_.block = Seconds(400);
-  const std::uint64_t late = token_ + 5'000'000;
+  const std::uint64_t late = std::uint64_t{1} << 52U;
   before_fence_ = [&] {
     cluster_.store().Run(
         {{},
@@ -157,11 +157,11 @@ TEST_F(ClusterRecoveryTest, TokensOfTheLastMomentCountToo) {
   EXPECT_GE(report->token_floor, late);
 }
 
-TEST_F(ClusterRecoveryTest, HowLongLostPromisesLastMustBeSaid) {
+TEST_F(ClusterRecoveryTest, LostPoliciesCountAsTheLongestOnes) {
   RunAndStop();
   const Result<ClusterRecoveryReport> report = Recover();
-  ASSERT_FALSE(report.ok());
-  EXPECT_EQ(report.error().field, "block");
+  ASSERT_TRUE(report.ok()) << report.error().message;
+  EXPECT_GE(report->block, core::Policy{}.redis_ttl_max);
 }
 
 TEST_F(ClusterRecoveryTest, TheStateOfANodeThatIsLeftGoesOn) {
@@ -189,14 +189,13 @@ TEST_F(ClusterRecoveryTest, ItReportsWhatThePolicyAllowsAndCanBlockForThatLong) 
   const Duration allowed = core::Policy{}.redis_ttl_max;
   const ClusterRecoveryReport first = Recover(cluster_.disk(1)).value();
   EXPECT_LT(first.block, allowed);
-  ASSERT_FALSE(first.short_blocks.empty());
-  EXPECT_EQ(first.short_blocks[0].name, "default");
-  EXPECT_EQ(first.short_blocks[0].allowed, allowed);
+  ASSERT_FALSE(first.decision.value().short_blocks.empty());
+  EXPECT_EQ(first.decision.value().short_blocks[0].name, "default");
+  EXPECT_EQ(first.decision.value().short_blocks[0].allowed, allowed);
   options_.block_for_policy = true;
-  options_.token_floor = first.token_floor;
   const ClusterRecoveryReport second = Recover(cluster_.disk(1)).value();
   EXPECT_GE(second.block, allowed);
-  EXPECT_TRUE(second.short_blocks.empty());
+  EXPECT_TRUE(second.decision.value().short_blocks.empty());
 }
 
 TEST_F(ClusterRecoveryTest, ABackupEndsAlthoughTheLogGrowsFasterThanItIsRead) {
@@ -233,23 +232,20 @@ TEST_F(ClusterRecoveryTest, ADirectoryThatEndsBeforeTheLogBeginsIsNotTakenSilent
   EXPECT_GE(report->token_floor, token_);
 }
 
-TEST_F(ClusterRecoveryTest, ARestoredEtcdNeedsATokenFloor) {
+TEST_F(ClusterRecoveryTest, ARestoredEtcdContinuesAboveTheClock) {
   StartAll();
   ASSERT_TRUE(Acquire(1, "a").has_value());
   for (int i = 0; i < kNodes; ++i) {
     cluster_.Kill(i);
   }
   cluster_.store().SetClusterId(99);
-  const Result<ClusterRecoveryReport> refused = Recover();
-  ASSERT_FALSE(refused.ok());
-  EXPECT_EQ(refused.error().field, "token_floor");
-  options_.token_floor = 1'000'000'000;
+  const core::Token before = core::TokenOfClock(clock_.Wall());
   const Result<ClusterRecoveryReport> report = Recover();
   ASSERT_TRUE(report.ok()) << report.error().message;
   EXPECT_GT(report->state_index, 0U) << "the log is there from its beginning";
   StartAnew();
   EXPECT_EQ(HoldsAt(cluster_.Leader()), 1U);
-  ExpectBlockedThenGrantedAbove(1'000'000'000);
+  ExpectBlockedThenGrantedAbove(before);
 }
 
 TEST_F(ClusterRecoveryTest, ADamagedEntryEndsTheLogThere) {

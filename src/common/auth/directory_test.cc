@@ -130,6 +130,17 @@ TEST(TokenMemory, AnOldFileUndoesNoRevocationAndKeepsNewerTokens) {
   }
 }
 
+TEST(TokenMemory, TheRevocationsOfABackupApplyToAnOldFile) {
+  TokenMemory memory;
+  std::vector identities{Known("app", "bc")};
+  memory.Apply(identities);
+  memory.Revoke(Known("app", "ab").tokens);
+  EXPECT_EQ(memory.ListRevoked(), Known("app", "ab").tokens);
+  identities = {Known("app", "a")};
+  EXPECT_FALSE(memory.Apply(identities).empty());
+  EXPECT_EQ(identities[0].tokens, Known("app", "c").tokens);
+}
+
 TEST(TokenMemory, ADamagedFileIsRefusedOrReadsBackTheSame) {
   const std::string hash = LineOfHash(HashOfToken("a"));
   const std::string whole = "valid " + hash + " app\nrevoked " + hash + "\nreplaced old\n";

@@ -44,6 +44,33 @@ std::string TokenMemory::Format() const {
   return text;
 }
 
+std::vector<TokenHash> TokenMemory::ListRevoked() const {
+  std::vector<TokenHash> tokens;
+  for (const Entry& entry : entries_) {
+    if (entry.owner.empty()) {
+      tokens.push_back(entry.token);
+    }
+  }
+  return tokens;
+}
+
+void TokenMemory::Revoke(const std::vector<TokenHash>& tokens) {
+  std::set<TokenHash> unknown(tokens.begin(), tokens.end());
+  for (Entry& entry : entries_) {
+    if (unknown.erase(entry.token) > 0) {
+      entry.owner.clear();
+    }
+  }
+  // They go first, so that the tokens that this node has count as the newer ones.
+  std::vector<Entry> added;
+  for (const TokenHash& token : tokens) {
+    if (unknown.erase(token) > 0) {
+      added.push_back({token, {}});
+    }
+  }
+  entries_.insert(entries_.begin(), added.begin(), added.end());
+}
+
 bool TokenMemory::RemoveRevoked(KnownIdentity& identity) const {
   bool has_revoked = false;
   std::vector<TokenHash> newer;

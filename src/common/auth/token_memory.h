@@ -26,6 +26,11 @@ class TokenMemory {
   // token that has disappeared is revoked from now on.
   std::vector<std::string> Apply(std::vector<KnownIdentity>& identities);
 
+  // Returns the oldest first.
+  std::vector<TokenHash> ListRevoked() const;
+  // Adds revocations that a backup knows.
+  void Revoke(const std::vector<TokenHash>& tokens);
+
   // The names of the configuration that the log has too.
   const std::set<std::string>& replaced() const { return replaced_; }
   void set_replaced(const std::set<std::string>& names) { replaced_ = names; }

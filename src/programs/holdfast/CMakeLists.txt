@@ -11,9 +11,10 @@ holdfast_module(cli
           quota_plan_commands.cc quota_usage_command.cc usage_output.cc backup_download.cc feature_level_command.cc
           identity_commands.cc identity_profile.cc replace_ca_command.cc cluster_changes.cc cluster_init.cc
           bootstrap_command.cc cluster_status.cc region_changes.cc region_identities.cc run_commands.cc holding_output.cc
+          restore_commands.cc restore_output.cc
   DEPS agent_daemon auth base client cluster_bootstrap cluster_setup cmdline codec connect console core csv demo
        demo_console demo_locks demo_quota demo_regions engine exec guard journal limits membership net process quota_sim
-       replication server storage supervisor tls verify
+       replication restore server storage supervisor tls verify
   LIBS absl::strings absl::time CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json PkgConfig::zlib
   TESTS key_plan_test.cc limit_replay_test.cc pool_plan_test.cc quota_explain_test.cc)
 

@@ -74,6 +74,13 @@ Status AwaitSafeResize(const Invocation& invocation, ClusterAccess& access, cons
   return allowed;
 }
 
+const Machine* FindMachineWithBackups(const Observation& seen) {
+  const auto found = std::ranges::find_if(seen.contacts, [](const cluster::Contact& each) {
+    return each.report.has_value() && each.report->has_backups;
+  });
+  return found == seen.contacts.end() ? nullptr : &found->machine;
+}
+
 }  // namespace
 
 Result<bool> FoundCluster(const Invocation& invocation, ClusterAccess& access, Duration timeout) {
@@ -91,7 +98,8 @@ Result<bool> FoundCluster(const Invocation& invocation, ClusterAccess& access, D
       return blocker->report.has_value() ? blocker->machine.name + " is not empty"
                                          : WhyNotHealthy(seen, blocker->machine);
     }
-    if (access.has_folder() && cluster::Exists(access.folder().founded_path())) {
+    if (FindMachineWithBackups(seen) != nullptr ||
+        (access.has_folder() && cluster::Exists(access.folder().founded_path()))) {
       return {};
     }
     const Status granted = GrantPermit(access, first);
@@ -100,9 +108,15 @@ Result<bool> FoundCluster(const Invocation& invocation, ClusterAccess& access, D
   };
   HF_RETURN_IF_ERROR(access.WaitFor(invocation, timeout, offer_permit));
   if (access.last_survey().NewestCluster() == nullptr) {
+    if (const Machine* machine = FindMachineWithBackups(access.last_survey())) {
+      return AlreadyExistsError(
+          machine->name +
+          " has backups of an earlier cluster, whose locks may still be held; "
+          "run `holdfast restore` there, or move the backups away");
+    }
     return AlreadyExistsError(
-        "this cluster has run before, and a new one would issue its fencing tokens again; use "
-        "`holdfast restore` or `holdfast recover`, or if nothing remembers its tokens, delete " +
+        "this cluster has run before, and a new one would grant locks that may still be held; use "
+        "`holdfast restore` or `holdfast recover`, or if all its clients have stopped, delete " +
         access.folder().founded_path().string());
   }
   return has_granted;

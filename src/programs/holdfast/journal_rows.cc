@@ -146,41 +146,12 @@ Object ReportOf(const journal::DirectoryReport& report) {
           {"snapshots", std::move(snapshots)}};
 }
 
-void AddShortBlocks(const std::vector<core::ShortBlock>& blocks, Object& answer) {
-  std::vector<Object> rows;
-  for (const core::ShortBlock& block : blocks) {
-    rows.push_back({{"namespace", block.name.empty() ? "*" : block.name},
-                    {"covered_ms", ToMillis(block.covered)},
-                    {"allowed_ms", ToMillis(block.allowed)}});
-  }
-  if (!rows.empty()) {
-    answer.push_back(
-        {"warning",
-         "the policy allows Redis locks that outlast the block, and such a lock could get a second "
-         "holder; if clients may have taken one, run `holdfast recover` with --block-for-policy or "
-         "--block before you start the service"});
-  }
-  answer.push_back({"short_blocks", std::move(rows)});
-}
-
-void AddRestoredIdentities(const std::vector<core::IdentityRecord>& identities, Object& answer) {
-  std::vector<Object> rows;
-  for (const core::IdentityRecord& identity : identities) {
-    std::string tokens;
-    for (const core::IdentityToken& token : identity.tokens) {
-      tokens += (tokens.empty() ? "" : ",") + auth::TokenIdOf(token.hash);
-    }
-    if (!identity.removed) {
-      rows.push_back({{"name", identity.name},
-                      {"role", std::string(auth::NameOf(identity.rights.role))},
-                      {"token_ids", tokens}});
-    }
-  }
-  answer.push_back({"access",
-                    "later changes to identities are lost, so a revoked token or a removed name "
-                    "may work again, and with tls.require_identity = false a certificate whose "
-                    "identity is lost has no limits; repeat them with `holdfast identity`"});
-  answer.push_back({"identities", std::move(rows)});
+Object SummaryOf(const journal::BackupSummary& summary) {
+  return {{"log_id", ToHex(summary.log_id)},
+          {"snapshot_index", summary.snapshot.index},
+          {"entries", summary.entries},
+          {"last_index", summary.last_index},
+          {"token_floor", Token(summary.token_floor)}};
 }
 
 }  // namespace holdfast::cli

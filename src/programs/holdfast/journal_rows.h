@@ -2,11 +2,9 @@
 // fingerprints appear.
 #pragma once
 
-#include <vector>
-
 #include "common/cmdline/output.h"
 #include "service/core/command.h"
-#include "service/core/recovery/promises.h"
+#include "service/journal/backup.h"
 #include "service/journal/inspect.h"
 
 namespace holdfast::cli {
@@ -16,10 +14,6 @@ Object CommandRow(const core::Command& command);
 
 Object ReportOf(const journal::DirectoryReport& report);
 
-// Adds the blocks of a recovery that are shorter than their policy allows, and a warning if any is.
-void AddShortBlocks(const std::vector<core::ShortBlock>& blocks, Object& answer);
-
-// Adds the identities that a restore or recovery has kept, and a warning about their tokens.
-void AddRestoredIdentities(const std::vector<core::IdentityRecord>& identities, Object& answer);
+Object SummaryOf(const journal::BackupSummary& summary);
 
 }  // namespace holdfast::cli

@@ -8,12 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include <fmt/format.h>
-
 #include "client/connect/service.h"
 #include "common/base/errors.h"
-#include "common/base/id.h"
-#include "common/base/log.h"
 #include "common/base/time_text.h"
 #include "common/storage/posix_file_system.h"
 #include "programs/holdfast/backup_download.h"
@@ -21,25 +17,13 @@
 #include "programs/holdfast/journal_rows.h"
 #include "programs/holdfast/verbs.h"
 #include "service/codec/batch_codec.h"
-#include "service/core/identities/identities.h"
-#include "service/engine/recovery.h"
 #include "service/journal/backup.h"
 #include "service/journal/inspect.h"
 #include "service/journal/layout.h"
-#include "service/journal/recover.h"
-#include "service/replication/saved_state.h"
 #include "service/server/disk_space.h"
 
 namespace holdfast::cli {
 namespace {
-
-constexpr const char* kChapter = "Data directory";
-constexpr const char* kDirectoryNames = "DIR,--data-dir";
-
-int Refuse(const Invocation& invocation, const Error& error) {
-  PrintError(invocation.format, error);
-  return ExitCodeOf(error);
-}
 
 // Puts the fragments of a batch together. Entries that are missing void what was begun.
 class BatchReader {
@@ -161,7 +145,7 @@ int Verify(const Invocation& invocation, const std::string& directory) {
 }
 
 void AddInspectAndVerify(CommandLine& line) {
-  line.DescribeGroup("journal", kChapter,
+  line.DescribeGroup("journal", kDirectoryChapter,
                      "Inspect or verify a server's journal (write-ahead log).");
   auto options = std::make_shared<InspectOptions>();
   line.Local("journal inspect", "",
@@ -189,20 +173,10 @@ void AddInspectAndVerify(CommandLine& line) {
       .Run([directory](const Invocation& invocation) { return Verify(invocation, *directory); });
 }
 
-Object SummaryOf(const journal::BackupSummary& summary) {
-  return {{"log_id", ToHex(summary.log_id)},
-          {"snapshot_index", summary.snapshot.index},
-          {"entries", summary.entries},
-          {"last_index", summary.last_index},
-          {"token_floor", Token(summary.token_floor)}};
-}
-
 struct CopyOptions {
   std::string from;
   std::string to;
   ClusterOptions cluster;
-  std::optional<std::uint64_t> token_floor;
-  BlockOptions block;
 };
 
 bool HasFlag(const Invocation& invocation, std::string_view flag) {
@@ -257,77 +231,9 @@ int Backup(const Invocation& invocation, CopyOptions options) {
   return kDone;
 }
 
-// Adds what the next start of the directory will leave uncovered, and whom it will admit. The
-// settings come from its identity, which also has those of an earlier restore or recovery that was
-// never started.
-void AddRisksOf(storage::FileSystem& files, const std::string& directory,
-                const Result<std::unique_ptr<core::Machine>>& state, Object& answer) {
-  const auto identity = journal::LoadIdentity(files, directory);
-  if (!state.ok() || !identity.ok()) {
-    answer.push_back({"warning", "cannot compare the block with the policies: " +
-                                     (state.ok() ? identity.error() : state.error()).message});
-    return;
-  }
-  const auto plan = [&](const core::RecoverySettings& with) {
-    return (*state)->PlanRecovery(with);
-  };
-  AddShortBlocks(core::FindShortBlocks(plan, {.block = identity->block,
-                                              .block_for_policy = identity->block_for_policy}),
-                 answer);
-  AddRestoredIdentities((*state)->identities().ChangedSince(0), answer);
-}
-
-int Restore(const Invocation& invocation, const CopyOptions& options) {
-  storage::PosixFileSystem files;
-  Result<engine::SavedState> state = engine::StateOfBackup(files, options.from);
-  if (!state.ok()) {
-    return Refuse(invocation, state.error());
-  }
-  const std::uint64_t token = state->machine->last_token();
-  if (options.token_floor.has_value() && *options.token_floor < token) {
-    return Refuse(
-        invocation,
-        InvalidArgument("--token-floor", fmt::format("at least {}", token),
-                        fmt::format("the token floor is too low: the backup already contains "
-                                    "token {}, and clients may hold later ones",
-                                    token)));
-  }
-  if (options.cluster.given()) {
-    return RestoreCluster(invocation, options.cluster, *state, options.to, options.token_floor,
-                          options.block);
-  }
-  const auto summary =
-      journal::Restore(files, options.from, options.to, options.token_floor,
-                       options.block.time.value_or(Duration::zero()), options.block.for_policy);
-  if (!summary.ok()) {
-    return Refuse(invocation, summary.error());
-  }
-  Object answer = {{"restored", options.to}};
-  journal::BackupSummary counts = *summary;
-  counts.token_floor = std::max({summary->token_floor, token, options.token_floor.value_or(0)});
-  const Object rest = SummaryOf(counts);
-  answer.insert(answer.end(), rest.begin(), rest.end());
-  answer.push_back(
-      {"next", options.token_floor.has_value()
-                   ? "start the server; it grants nothing until all old leases have expired"
-                   : "holdfast recover " + options.to + " --token-floor N"});
-  const Object estimate = EstimateTokenFloor(*state, false);
-  answer.insert(answer.end(), estimate.begin(), estimate.end());
-  AddRisksOf(files, options.to, std::move(state->machine), answer);
-  Print(invocation.format, answer);
-  return kDone;
-}
-
-constexpr const char* kBlockHelp =
-    "Minimum time for which nothing is granted. Needed if a TTL, lock-delay, Redis lock expiry or "
-    "pool lease was added or lengthened after the recovered state: give the longest of them";
-constexpr const char* kBlockForPolicyHelp =
-    "Block the namespaces of Redis locks for the longest expiry that their policy allows, which is "
-    "7 days by default, and not only for the longest that was in use";
-
-void AddBackupAndRestore(CommandLine& line) {
+void AddBackup(CommandLine& line) {
   auto backup = std::make_shared<CopyOptions>();
-  line.OnService("backup", kChapter,
+  line.OnService("backup", kDirectoryChapter,
                  "Write a backup of a server or a cluster to one file. It includes everything that "
                  "was acknowledged before the command started. With only FILE, an administrator "
                  "downloads it from any node. With DIR, the command reads that data directory, "
@@ -341,138 +247,14 @@ void AddBackupAndRestore(CommandLine& line) {
       .Example("holdfast backup data holdfast.backup")
       .Exits({kDamaged})
       .Run([backup](const Invocation& invocation) { return Backup(invocation, *backup); });
-
-  auto restore = std::make_shared<CopyOptions>();
-  line.Local("restore", kChapter,
-             "Create a data directory from a backup. The backup does not know the fencing tokens "
-             "that were granted after it was taken. Set --token-floor to at least the highest "
-             "token that any client may have seen. Without it, the server refuses the directory "
-             "until you run `holdfast recover`.")
-      .Path("FILE,--from", restore->from, "Backup file to restore")
-      .Required()
-      .Path(kDirectoryNames, restore->to, "Data directory to create; it must be new or empty")
-      .Required()
-      .Number("--token-floor", restore->token_floor,
-              "All new fencing tokens will be higher than this number")
-      .Text("--etcd", restore->cluster.etcd, kEtcdHelp)
-      .Path("--config", restore->cluster.config, kConfigHelp)
-      .Time("--block", restore->block.time, kBlockHelp)
-      .Flag("--block-for-policy", restore->block.for_policy, kBlockForPolicyHelp)
-      .Example("holdfast restore holdfast.backup data --token-floor 1000000")
-      .Exits({kDamaged})
-      .Run([restore](const Invocation& invocation) { return Restore(invocation, *restore); });
-}
-
-struct RecoverOptions {
-  std::string directory;
-  std::optional<std::uint64_t> token_floor;
-  bool accept_damage = false;
-  ClusterOptions cluster;
-  BlockOptions block;
-};
-
-// Replays a recovered directory as its server will, but changes nothing in it.
-Result<std::unique_ptr<core::Machine>> ReplayDirectory(storage::FileSystem& files,
-                                                       const std::string& directory,
-                                                       std::uint64_t snapshot_index) {
-  journal::SnapshotStore store(files, directory);
-  Result<engine::LoadedState> state = engine::LoadState(store, snapshot_index);
-  if (!state.ok()) {
-    return state.error();
-  }
-  engine::Replayer replayer(*state->machine);
-  Status fed;
-  const auto walk = journal::WalkLog(files, directory, {}, [&](const journal::WalkedEntry& place) {
-    if (fed.ok() && place.entry.index > snapshot_index) {
-      fed = replayer.Feed(place.entry);
-    }
-  });
-  if (!walk.ok() || !fed.ok()) {
-    return walk.ok() ? fed.error() : walk.error();
-  }
-  return std::move(state->machine);
-}
-
-int Recover(const Invocation& invocation, const RecoverOptions& options) {
-  if (options.cluster.given()) {
-    return RecoverCluster(invocation, options.cluster,
-                          {.directory = options.directory,
-                           .token_floor = options.token_floor.value_or(0),
-                           .accept_damage = options.accept_damage,
-                           .block = options.block});
-  }
-  if (options.directory.empty()) {
-    return Refuse(invocation, InvalidArgument("DIR", "a data directory, or --etcd",
-                                              "give a data directory to recover, or --etcd"));
-  }
-  if (!options.token_floor.has_value()) {
-    return Refuse(invocation, InvalidArgument("--token-floor",
-                                              "at least the highest token that any client has seen",
-                                              "recovering a data directory needs --token-floor"));
-  }
-  storage::PosixFileSystem files;
-  const auto report = journal::Recover(files, options.directory,
-                                       {.token_floor = *options.token_floor,
-                                        .block = options.block.time.value_or(Duration::zero()),
-                                        .block_for_policy = options.block.for_policy,
-                                        .accept_damage = options.accept_damage});
-  if (!report.ok()) {
-    return Refuse(invocation, report.error());
-  }
-  std::vector<Object> aside;
-  for (const std::string& file : report->put_aside) {
-    aside.push_back({{"file", file}});
-  }
-  Object answer = {
-      {"recovered", options.directory},
-      {"token_floor", Token(*options.token_floor)},
-      {"snapshot_index", report->snapshot_index},
-      {"last_index", report->last_index},
-      {"entries_dropped", report->entries_dropped},
-      {"put_aside", std::move(aside)},
-      {"next", "start the server; it grants nothing until all old leases have expired"}};
-  AddRisksOf(files, options.directory,
-             ReplayDirectory(files, options.directory, report->snapshot_index), answer);
-  Print(invocation.format, answer);
-  return kDone;
-}
-
-void AddRecover(CommandLine& line) {
-  auto options = std::make_shared<RecoverOptions>();
-  line.Local(
-          "recover", kChapter,
-          "Recover a data directory that the server refuses to open. Use it for a directory that "
-          "was copied back, restored without a token floor, or damaged. Set --token-floor to at "
-          "least the highest fencing token that any client has seen. After the next start, the "
-          "server grants nothing until the longest possible lease has expired, and then only "
-          "tokens above the floor. With --etcd, the command starts a new log for a replicated "
-          "cluster that has lost the disks of all nodes, or whose etcd was restored. Stop all "
-          "nodes first. DIR is then a node's data directory with the state to continue from. "
-          "On a machine that runs its own etcd, pass its --config and a token floor: the machine "
-          "becomes the first member of a new cluster, which the others join.")
-      .Path(kDirectoryNames, options->directory, "Data directory to recover")
-      .Number("--token-floor", options->token_floor,
-              "All new fencing tokens will be higher than this number; required unless etcd has "
-              "kept a token floor")
-      .Text("--etcd", options->cluster.etcd, kEtcdHelp)
-      .Path("--config", options->cluster.config, kConfigHelp)
-      .Time("--block", options->block.time, kBlockHelp)
-      .Flag("--block-for-policy", options->block.for_policy, kBlockForPolicyHelp)
-      .Flag("--accept-damage", options->accept_damage,
-            "Keep the intact data before the damage, and move damaged files aside. With --etcd, "
-            "accept a directory that ends before the log in etcd begins")
-      .Example("holdfast recover data --token-floor 1000000")
-      .Example("holdfast recover --etcd e0:2379,e1:2379,e2:2379 --block 1h")
-      .Exits({kDamaged})
-      .Run([options](const Invocation& invocation) { return Recover(invocation, *options); });
 }
 
 }  // namespace
 
 void AddJournalVerbs(CommandLine& line) {
   AddInspectAndVerify(line);
-  AddBackupAndRestore(line);
-  AddRecover(line);
+  AddBackup(line);
+  AddRestoreCommands(line);
 }
 
 }  // namespace holdfast::cli

@@ -23,6 +23,7 @@ void AddInspectionCommands(CommandLine& line);
 void AddKubeconfigCommand(CommandLine& line);
 void AddMembersCommand(CommandLine& line);
 void AddRedlockCommand(CommandLine& line);
+void AddRestoreCommands(CommandLine& line);
 void AddRunCommands(CommandLine& line);
 void AddNamespaceTransfer(CommandLine& line);
 void AddLockVerbs(CommandLine& line);             // acquire, renew, release, cancel, break, lock

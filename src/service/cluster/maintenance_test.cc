@@ -1,5 +1,6 @@
 #include "service/cluster/maintenance.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "service/cluster/startup.h"
@@ -239,6 +240,18 @@ TEST_F(StartupTest, AVoterThatCannotReachItselfStartsUnlessItHasMetItsOriginal) 
   EXPECT_TRUE(PlanStartup(local, Seen()).run_node);
   local.is_starting = true;
   EXPECT_FALSE(PlanStartup(local, Seen()).run_member);
+}
+
+TEST_F(StartupTest, ARecoveredMachineGrantsNothingBelowATokenThatAnOldOneReports) {
+  LocalFacts local = FactsOf(0);
+  local.membership.cluster = {7, 1, 100};
+  reports_[1].last_token = 100;
+  EXPECT_TRUE(PlanStartup(local, Seen()).run_node);
+  reports_[1].last_token = 200;
+  EXPECT_FALSE(PlanStartup(local, Seen()).run_node);
+  EXPECT_THAT(PlanStartup(local, Seen()).problem, testing::HasSubstr("b has seen token 200"));
+  local.last_token = 200;
+  EXPECT_TRUE(PlanStartup(local, Seen()).run_node);
 }
 
 TEST(RecoveredMachines, AreTheStoredOnesUnlessAnAddressHasChanged) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/id.h"
 #include "common/base/time.h"
 #include "service/cluster/machines.h"
 
@@ -102,9 +103,12 @@ struct Report {
   std::string instance;  // It is random, and differs for each run of a supervisor.
   std::string version;
   WallTime time{};
-  bool is_empty = false;  // The disk has neither a membership nor a node's data.
-  std::string volume;     // With cluster.follow_nodes, the random ID of an empty disk.
-  Machines configured;    // The list in the configuration file.
+  bool is_empty = false;         // The disk has neither a membership nor a node's data.
+  bool has_backups = false;      // It is empty, but has backups, so no new cluster may be founded.
+  Id128 log_id{};                // That of its node, or zero.
+  std::uint64_t last_token = 0;  // The highest fencing token that its node has seen.
+  std::string volume;            // With cluster.follow_nodes, the random ID of an empty disk.
+  Machines configured;           // The list in the configuration file.
   std::optional<MemberStatus> member;
   bool has_quorum = false;  // Its own member has just served a linearizable read.
   std::optional<View> view;

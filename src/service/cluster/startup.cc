@@ -86,6 +86,9 @@ std::string WhyNotAllEmpty(const LocalFacts& local, const Observation& seen) {
     if (report != nullptr && !report->is_empty) {
       return machine.name + " is not empty";
     }
+    if (report != nullptr && report->has_backups) {
+      return machine.name + " has backups of an earlier one";
+    }
     if (report != nullptr && report->configured != machines) {
       return machine.name + " has another list in cluster.nodes";
     }
@@ -255,6 +258,20 @@ StartupPlan PlanRemoved(const LocalFacts& local, const Observation& seen, const 
   return Take(resets ? Step::kReset : Step::kDiscardMember, WithoutMember(local.membership));
 }
 
+// Returns a machine that was silent during a recovery, and has seen a token that the recovered
+// cluster has yet to reach, or null.
+const Report* FindHigherToken(const LocalFacts& local, const Observation& seen) {
+  const ClusterId& own = local.membership.cluster;
+  for (const Contact& contact : seen.contacts) {
+    if (contact.report.has_value() &&
+        contact.report->membership.cluster.generation < own.generation &&
+        contact.report->last_token > std::max(own.token_floor, local.last_token)) {
+      return &*contact.report;
+    }
+  }
+  return nullptr;
+}
+
 StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   const Membership& own = local.membership;
   const View* view =
@@ -291,7 +308,13 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   plan.run_node = local.node_runs || (view != nullptr && view->has_log) ||
                   (own.phase == Phase::kVoter &&
                    (local.has_node_data || (view != nullptr && MostMachinesVote(*view))));
-  if (SeesOtherCluster(own.cluster, seen)) {
+  if (const Report* higher = FindHigherToken(local, seen)) {
+    plan.run_node = false;
+    plan.problem = fmt::format(
+        "nothing is granted, because {0} has seen token {1}, which the last recovery did not know; "
+        "stop all other machines that have joined, and run `holdfast recover` here while {0} runs",
+        higher->membership.name, higher->last_token);
+  } else if (SeesOtherCluster(own.cluster, seen)) {
     plan.problem = "the listed machines belong to different clusters; wipe those that are wrong";
   } else if (view == nullptr && !seen.contacts.empty()) {
     plan.problem =
@@ -313,7 +336,7 @@ StartupPlan PlanLeaving(const LocalFacts& local, const Membership& newer) {
   if (token > newer.cluster.token_floor) {
     return Wait(fmt::format(
         "the cluster was recovered with the token floor {}, but this machine has seen token {}; "
-        "stop the other machines, and run `holdfast recover` again with a higher floor",
+        "run `holdfast recover` again on the recovered machine while this one runs",
         newer.cluster.token_floor, token));
   }
   return Take(Step::kSetAside,

@@ -25,7 +25,7 @@ struct LocalFacts {
   // The etcd process that was started for the recorded learner has not ended yet.
   bool is_first_run = false;
   bool node_runs = false;
-  // The highest fencing token that the node has seen. It is read only while the node is stopped.
+  // The highest fencing token that the node has seen.
   std::uint64_t last_token = 0;
   std::optional<MemberStatus> member;
   std::string damage;  // It has the same meaning as in Report.

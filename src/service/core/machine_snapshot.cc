@@ -46,6 +46,12 @@ void Machine::Write(Saver& saver) const {
   if (feature_level_ >= kStrictRulesLevel) {
     parts().quota.SaveOwners(saver);
   }
+  if (feature_level_ >= kFallingWallLevel) {
+    saver(last_wall_);
+  }
+  if (StoresFileRevocations(feature_level_)) {
+    parts().identities.SaveFileRevocations(saver);
+  }
   if (recovering) {
     parts().recovery.Save(saver);
   }
@@ -79,6 +85,13 @@ Result<std::unique_ptr<Machine>> Machine::Load(ByteReader& in, BlockSharer share
                  [&](Part& part) { part.Load(reader, *machine->timers_); });
   if (machine->feature_level_ >= kStrictRulesLevel) {
     machine->parts().quota.LoadOwners(reader);
+  }
+  machine->last_wall_ = machine->wall_;
+  if (machine->feature_level_ >= kFallingWallLevel) {
+    reader(machine->last_wall_);
+  }
+  if (StoresFileRevocations(machine->feature_level_)) {
+    machine->parts().identities.LoadFileRevocations(reader);
   }
   if (format == kStateFormatWithRecovery) {
     machine->parts().recovery.Load(reader);

@@ -1,5 +1,5 @@
 holdfast_module(engine
-  SOURCES admission.cc block_pool.cc embedded_runner.cc engine.cc level_rise.cc period_checks.cc
+  SOURCES admission.cc block_pool.cc embedded_runner.cc engine.cc level_rise.cc pending_recovery.cc period_checks.cc
           recovery.cc shadow.cc snapshots.cc state_timer.cc status.cc time_zones.cc waiting.cc watch_hub.cc
   DEPS base codec core journal storage
   LIBS absl::flat_hash_map absl::hash absl::strings absl::time

@@ -6,8 +6,8 @@
 #include <pthread.h>
 
 #include "common/base/log.h"
-#include "service/core/recovery/promises.h"
-#include "service/journal/identity.h"
+#include "common/base/status_macros.h"
+#include "service/engine/pending_recovery.h"
 
 namespace holdfast::engine {
 namespace {
@@ -44,15 +44,13 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
   }
   journal_ = std::move(recovered->journal);
   std::optional<core::BeginRecovery> recovery;
+  std::vector<core::Command> identity_changes;
   if (journal_->Recovered()) {
-    const auto identity = journal::LoadIdentity(files, options_.data_directory);
-    if (!identity.ok()) {
-      return identity.error();
-    }
-    recovery = recovered->machine->PlanRecovery({journal_->TokenFloor(), journal_->Block(),
-                                                 options_.engine.failover_grace,
-                                                 identity->block_for_policy});
-    recovery_pending_ = true;
+    HF_ASSIGN_OR_RETURN(core::RecoveryCommands commands,
+                        PlanPendingRecovery(files, options_.data_directory, *recovered->machine,
+                                            options_.engine.failover_grace));
+    recovery = std::move(commands.begin);
+    identity_changes = std::move(commands.identity_changes);
     log::Warning(
         "state was lost in a recovery, so grants are blocked for up to {} s (see `holdfast "
         "namespace blocks`); new fencing tokens start above {}",
@@ -61,6 +59,7 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
   watches_.StartAt(recovered->machine->index());
   engine_ = std::make_unique<Engine>(std::move(recovered->machine), journal_->Last(),
                                      options_.engine, recovery);
+  engine_->AddOwnCommands(std::move(identity_changes));
   ConsiderRise();
   state_time_at_start_ = engine_->machine().now();
   state_time_ = state_time_at_start_;
@@ -68,11 +67,24 @@ Status EmbeddedRunner::Open(storage::FileSystem& files) {
   {
     const std::lock_guard lock(drive_mutex_);
     Append();  // the EpochStart: from here on this process is the log's writer
+    while (accepting_writes_ && engine_->HasOwnCommands()) {
+      Append();
+    }
     if (!accepting_writes_) {
       return Error{ErrorCode::kDiskFull,
                    "cannot write the first log entry: no space left in " + options_.data_directory,
                    {},
                    {}};
+    }
+  }
+  if (recovery.has_value()) {
+    // If the facts stayed, the next start would undo the changes to identities since this one.
+    HF_RETURN_IF_ERROR(RemovePendingFacts(files, options_.data_directory));
+    if (Status cleared = journal_->ClearRecovery(); !cleared.ok()) {
+      log::Error(
+          "cannot clear the recovery marker, so the next start will block grants again "
+          "error=\"{}\"",
+          cleared.error().message);
     }
   }
   shadow_ = std::make_unique<Shadow>(files, *journal_, clock_,
@@ -234,15 +246,6 @@ void EmbeddedRunner::Append() {
     log::Info("the log can be written again");
   }
   engine_->Committed();
-  if (recovery_pending_) {
-    if (Status cleared = journal_->ClearRecovery(); !cleared.ok()) {
-      log::Error(
-          "cannot clear the recovery marker, so the next start will block grants again "
-          "error=\"{}\"",
-          cleared.error().message);
-    }
-    recovery_pending_ = false;
-  }
   for (Observer* observer : observers_) {
     observer->OnApplied(engine_->last_batch(), engine_->last_applied());
   }

@@ -95,7 +95,6 @@ class EmbeddedRunner : public Runner {
   BootTime last_batch_at_{};
   BootTime tell_failure_from_{};
   bool failure_told_ = false;
-  bool recovery_pending_ = false;
 
   // Recorded by the driver, read by any thread.
   BatchMeter meter_;

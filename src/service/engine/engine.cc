@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "service/codec/batch_codec.h"
+#include "service/core/recovery/token_floor.h"
 #include "service/core/validate.h"
 
 namespace holdfast::engine {
@@ -42,8 +43,8 @@ void DrawIds(core::Command& command, Clock& clock) {
       command.body);
 }
 
-// Gives the wall clock as it is to the commands that need it. The batch's own stamp never falls, so
-// after one jump of the clock it would freeze all windows and periods until the time had caught up.
+// Gives the wall clock as it is to the commands that need it. Below kFallingWallLevel the batch's
+// own stamp never falls, so one jump of the clock would freeze all windows and periods.
 void StampCommands(core::Batch& batch, WallTime wall) {
   for (core::Command& command : batch.commands) {
     if (auto* take = std::get_if<core::TakeTokens>(&command.body)) {
@@ -222,14 +223,24 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
     batch_.commands.push_back(
         core::Command{{}, {}, core::EpochStart{epoch_, options_.failover_grace}});
     reply_to_.push_back(ReplyTo{});
+    // The log may replace one that was lost with all its backups, whose tokens guards remember.
+    if (!recovery_.has_value() && options_.first_token_from_clock && machine_->index() == 0) {
+      recovery_.emplace().token_floor = core::TokenOfClock(clock.Wall());
+    }
     if (recovery_.has_value()) {
       batch_.commands.push_back(core::Command{{}, {}, *recovery_});
       reply_to_.push_back(ReplyTo{});
     }
   }
   std::vector<QueuedCommand> taken;
+  own_commands_sealed_ = 0;
   if (RaisesLevelNext()) {
     taken.push_back({{}, {{}, {}, machine_->PlanRise(wanted_level_)}});
+  } else if (HasOwnCommands()) {
+    own_commands_sealed_ = std::min(own_commands_.size(), options_.batch_commands_max);
+    for (std::size_t i = 0; i < own_commands_sealed_; ++i) {
+      taken.push_back({{}, own_commands_[i]});
+    }
   } else {
     HF_CHECK(machine_->feature_level() >= core::kFeatureLevelMin,
              "no client's command is applied by the rules of an old level");
@@ -252,7 +263,9 @@ const std::vector<journal::Entry>& Engine::Seal(Clock& clock) {
   batch_.epoch = epoch_;
   batch_.time = timer_.Stamp(present);
   const WallTime wall = clock.Wall();
-  batch_.wall = std::max(machine_->wall(), wall);
+  // A node of 0.4.0 raises a stamp that has fallen, and would then store other times than we do.
+  const bool may_fall = LevelAfter(batch_, machine_->feature_level()) >= core::kFallingWallLevel;
+  batch_.wall = may_fall ? wall : std::max(machine_->wall(), wall);
   StampCommands(batch_, wall);
   period_checks_.Resolve(batch_);
   Encode();
@@ -293,6 +306,8 @@ void Engine::Committed() {
   in_flight_ = false;
   epoch_pending_ = false;
   recovery_.reset();
+  own_commands_.erase(own_commands_.begin(),
+                      own_commands_.begin() + static_cast<std::ptrdiff_t>(own_commands_sealed_));
   last_ = journal::Position{batch_.index, epoch_, last_entry_hash_};
   timer_.Commit(batch_.time);
   const std::uint32_t level_before = machine_->feature_level();

@@ -12,6 +12,7 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,6 +24,7 @@
 #include "holdfast/result.h"
 #include "service/core/limits.h"
 #include "service/core/machine.h"
+#include "service/core/recovery/messages.h"
 #include "service/engine/admission.h"
 #include "service/engine/front.h"
 #include "service/engine/period_checks.h"
@@ -47,6 +49,7 @@ struct EngineOptions {
   // Whether batches are compressed once the feature level allows it. That pays where the log is
   // replicated and compacted, but not for a local journal, whose cost is its syncs.
   bool compresses = false;
+  bool first_token_from_clock = false;  // Otherwise a new log begins with token 1.
   TimeZoneLoader load_time_zone = LoadTimeZone;
 };
 
@@ -82,11 +85,19 @@ class Engine {
   Engine(std::unique_ptr<core::Machine> machine, const journal::Position& last,
          const EngineOptions& options, std::optional<core::BeginRecovery> recovery);
 
+  // Journals these as soon as the log has risen, and before any command of a client.
+  void AddOwnCommands(std::vector<core::Command> commands) {
+    std::ranges::move(commands, std::back_inserter(own_commands_));
+  }
+  bool HasOwnCommands() const { return !own_commands_.empty(); }
+
   // Takes one input. What is invalid or does not fit is answered at once.
   void Accept(EngineInput&& input, EngineOutput& output);
 
   // Whether a batch is worth appending before the next tick.
-  bool WantsBatch() const { return epoch_pending_ || RaisesLevelNext() || admission_.size() > 0; }
+  bool WantsBatch() const {
+    return epoch_pending_ || RaisesLevelNext() || HasOwnCommands() || admission_.size() > 0;
+  }
   // The queued commands that can wait for a fuller batch. These are the renewals of a large fleet
   // whose leases have seconds left, and the first requests of clients that arrive in great numbers.
   std::size_t deferrable() const { return deferrable_; }
@@ -175,6 +186,8 @@ class Engine {
   std::uint64_t epoch_;
   bool epoch_pending_ = true;  // EpochStart is not in the log yet
   std::optional<core::BeginRecovery> recovery_;
+  std::deque<core::Command> own_commands_;
+  std::size_t own_commands_sealed_ = 0;  // They are kept until their batch has committed.
   std::uint32_t wanted_level_ = core::kFeatureLevelMin;
   std::optional<BootTime> early_stamp_;  // only of a planted bug
 

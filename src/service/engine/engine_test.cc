@@ -414,6 +414,39 @@ TEST(Engine, WallClockJumpsDoNothing) {
   }
 }
 
+TEST(Engine, TimesFollowAClockThatWasCorrected) {
+  Bench bench;
+  bench.engine->RaiseLevel(core::kFallingWallLevel);
+  const WallTime right = bench.clock.wall;
+  const WallTime wrong = right + std::chrono::days(200);
+  bench.clock.wall = wrong;
+  bench.Turn();
+  bench.clock.wall = right;
+  for (const char* name : {"before-restart", "after-restart"}) {
+    const std::uint64_t tag = bench.Propose(AcquireOf(name, name));
+    bench.Turn();
+    const auto grant = bench.Outcome<core::Granted>(tag);
+    EXPECT_EQ(grant.expires_at, right + grant.remaining);
+    EXPECT_EQ(bench.engine->last_batch().wall, right);
+    bench.Restart();
+  }
+  std::string snapshot;
+  bench.engine->machine().Save([&](std::string_view piece) { snapshot += piece; });
+  const auto loaded = core::Machine::Load(snapshot).value();
+  EXPECT_EQ(loaded->last_wall(), right);
+  EXPECT_EQ(loaded->wall(), wrong);
+}
+
+TEST(Engine, TheWallTimeDoesNotFallWhileTheLastReleaseMayFollowTheLog) {
+  Bench bench;
+  const WallTime ahead = std::exchange(bench.clock.wall, WallTime(Seconds(1)));
+  bench.Turn();
+  EXPECT_EQ(bench.engine->last_batch().wall, ahead);
+  bench.engine->RaiseLevel(core::kFallingWallLevel);
+  bench.Turn();
+  EXPECT_EQ(bench.engine->last_batch().wall, bench.clock.wall);
+}
+
 std::uint32_t StampOfLastBatch(const Engine& engine) {
   return codec::DecodeBatch(engine.sealed().front().payload)->feature_level;
 }

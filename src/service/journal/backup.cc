@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 
 #include "common/base/archive.h"
+#include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "service/journal/chain.h"
@@ -14,7 +15,6 @@
 #include "service/journal/identity.h"
 #include "service/journal/layout.h"
 #include "service/journal/log_walk.h"
-#include "service/journal/recover.h"
 #include "service/journal/segment_builder.h"
 
 namespace holdfast::journal {
@@ -40,6 +40,17 @@ template <typename A>
 void ArchiveHeader(A& archive, BackupHeader& header) {
   archive(header.log_id, header.token_floor, header.created, header.snapshot,
           header.snapshot.payload_bytes);
+}
+
+std::optional<BackupHeader> DecodeHeader(std::string_view chunk) {
+  ByteReader bytes(chunk);
+  ArchiveReader archive(bytes);
+  BackupHeader header;
+  ArchiveHeader(archive, header);
+  const bool has_payload = header.snapshot.payload_bytes > 0;
+  return bytes.ok() && bytes.AtEnd() && (!has_payload || header.snapshot.index > 0)
+             ? std::optional(header)
+             : std::nullopt;
 }
 
 std::string DirectoryOf(const std::string& path) {
@@ -205,14 +216,11 @@ class BackupReader {
   }
 
   Status TakeHeader(const Chunk& chunk) {
-    ByteReader bytes(chunk.bytes);
-    ArchiveReader archive(bytes);
-    BackupHeader header;
-    ArchiveHeader(archive, header);
-    const bool has_payload = header.snapshot.payload_bytes > 0;
-    if (!bytes.ok() || !bytes.AtEnd() || (has_payload && header.snapshot.index == 0)) {
+    const std::optional<BackupHeader> decoded = DecodeHeader(chunk.bytes);
+    if (!decoded.has_value()) {
       return Corrupt(chunk.offset, "the header cannot be decoded");
     }
+    const BackupHeader& header = *decoded;
     summary_.log_id = header.log_id;
     summary_.token_floor = header.token_floor;
     summary_.snapshot = header.snapshot;
@@ -354,18 +362,37 @@ Result<BackupSummary> VisitBackup(storage::FileSystem& files, const std::string&
                     BackupParts{[](const BackupHeader&) { return Status(); }, payload, entry});
 }
 
+Result<BackupOutline> ReadBackupOutline(storage::FileSystem& files, const std::string& backup) {
+  HF_ASSIGN_OR_RETURN(const auto file, files.Open(backup, true));
+  ChunkReader chunks(*file, backup, kBackupMagic);
+  HF_ASSIGN_OR_RETURN(const Chunk first, chunks.Next());
+  const std::optional<BackupHeader> header = DecodeHeader(first.bytes);
+  if (first.kind != ChunkKind::kHeader || !header.has_value()) {
+    return CorruptError(backup + ": the header cannot be decoded");
+  }
+  HF_ASSIGN_OR_RETURN(const std::uint64_t count, chunks.CountChunks());
+  const std::uint64_t other_chunks_min =
+      1 + (header->snapshot.payload_bytes + kChunkBytesMax - 1) / kChunkBytesMax;
+  return BackupOutline{header->log_id, header->token_floor,
+                       header->snapshot.index + count - std::min(count, other_chunks_min)};
+}
+
+Status CheckRestoreTarget(storage::FileSystem& files, const std::string& directory) {
+  if (!files.Exists(directory)) {
+    return {};
+  }
+  HF_ASSIGN_OR_RETURN(const DirectoryContent content, ReadDirectory(files, directory));
+  return content.identity || !content.segments.empty() || !content.snapshots.empty()
+             ? AlreadyExistsError(directory +
+                                  " already contains a log: stop its server and move it aside, or "
+                                  "restore into a new directory")
+             : Status();
+}
+
 Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& backup,
-                              const std::string& directory,
-                              std::optional<std::uint64_t> token_floor, Duration block,
-                              bool block_for_policy) {
-  if (Status valid = CheckBlock(block); !valid.ok()) {
-    return valid.error();
-  }
-  if (token_floor.has_value()) {
-    if (Status valid = CheckTokenFloor(*token_floor); !valid.ok()) {
-      return valid.error();
-    }
-  }
+                              const std::string& directory, const RecoverOptions& options) {
+  HF_RETURN_IF_ERROR(CheckBlock(options.block));
+  HF_RETURN_IF_ERROR(CheckTokenFloor(options.token_floor));
   DirectoryIdentity identity;
   const auto verified = ReadBackup(files, backup,
                                    BackupParts{[&](const BackupHeader& header) {
@@ -384,21 +411,10 @@ Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& bac
   if (!lock.ok()) {
     return lock.error();
   }
-  const auto content = ReadDirectory(files, directory);
-  if (!content.ok()) {
-    return content.error();
-  }
-  if (content->identity || !content->segments.empty() || !content->snapshots.empty()) {
-    return Error{ErrorCode::kAlreadyExists,
-                 directory + " already contains a log: restore into a new directory",
-                 {},
-                 {}};
-  }
+  HF_RETURN_IF_ERROR(CheckRestoreTarget(files, directory));
   identity.state = DirectoryState::kRestoring;
   identity.log_id = verified->log_id;
-  identity.token_floor = std::max(verified->token_floor, token_floor.value_or(0));
-  identity.block = block;
-  identity.block_for_policy = block_for_policy;
+  identity.token_floor = verified->token_floor;
   Status done = StoreIdentity(files, directory, identity);
   if (done.ok()) {
     done = WriteLog(files, backup, directory, *verified);
@@ -407,9 +423,7 @@ Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& bac
     done = files.SyncDirectory(directory);
   }
   if (done.ok()) {
-    identity.state =
-        token_floor.has_value() ? DirectoryState::kRecovered : DirectoryState::kBlocked;
-    done = StoreIdentity(files, directory, identity);
+    done = MarkRecovered(files, directory, identity, options);
   }
   return done.ok() ? verified : done.error();
 }

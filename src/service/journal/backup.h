@@ -12,6 +12,7 @@
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
 #include "service/journal/journal.h"
+#include "service/journal/recover.h"
 #include "service/journal/snapshot_store.h"
 
 namespace holdfast::journal {
@@ -64,13 +65,22 @@ Result<BackupSummary> VisitBackup(storage::FileSystem& files, const std::string&
                                   const std::function<Status(std::string_view)>& payload,
                                   const EntrySink& entry);
 
-// Makes the new or empty `directory` from a backup, after verifying all of it. Tokens granted since
-// the backup are unknown here: with `token_floor` (at least the highest token ever seen) the
-// directory is as after `recover`; without it, it opens only after `recover`. The last two are
-// as in RecoverOptions. If this does not finish, the directory says so and cannot be used.
+// What the two ends of a backup say. The rest of the file may be damaged.
+struct BackupOutline {
+  Id128 log_id{};
+  std::uint64_t token_floor = 0;
+  std::uint64_t last_index_max = 0;  // BackupSummary::last_index is at most this.
+};
+
+// It takes the same short time for a file of any size. The errors are those of VisitBackup.
+Result<BackupOutline> ReadBackupOutline(storage::FileSystem& files, const std::string& backup);
+
+// Fails with kAlreadyExists if the directory has a log. It need not exist.
+Status CheckRestoreTarget(storage::FileSystem& files, const std::string& directory);
+
+// Makes the new or empty `directory` from a backup, after verifying all of it. The directory is
+// then as after Recover. If this does not finish, the directory says so and cannot be used.
 Result<BackupSummary> Restore(storage::FileSystem& files, const std::string& backup,
-                              const std::string& directory,
-                              std::optional<std::uint64_t> token_floor, Duration block = {},
-                              bool block_for_policy = false);
+                              const std::string& directory, const RecoverOptions& options);
 
 }  // namespace holdfast::journal

@@ -9,6 +9,7 @@
 
 #include "common/base/check.h"
 #include "common/base/crc32c.h"
+#include "common/base/status_macros.h"
 #include "service/journal/little_endian.h"
 
 namespace holdfast::journal {
@@ -139,6 +140,21 @@ Status ChunkReader::ReadPreamble() {
   }
   version_ = version;
   return {};
+}
+
+Result<std::uint64_t> ChunkReader::CountChunks() const {
+  constexpr std::size_t kBytes = kChunkHeaderBytes + kFooterBytes;
+  HF_ASSIGN_OR_RETURN(const std::uint64_t size, file_.Size());
+  const std::uint64_t offset = size - std::min<std::uint64_t>(size, kBytes);
+  HF_ASSIGN_OR_RETURN(const std::string end, file_.ReadAt(offset, kBytes));
+  if (end.size() == kBytes) {
+    const std::string_view footer = std::string_view(end).substr(kChunkHeaderBytes);
+    const std::uint32_t count = FixedReader(footer.data()).U32();
+    if (ChunkCrc(count, ChunkKind::kFooter, footer) == FixedReader(end.data() + 4).U32()) {
+      return std::uint64_t{count};
+    }
+  }
+  return Corrupt(offset, "the file is truncated, or its end is damaged");
 }
 
 Result<Chunk> ChunkReader::Next() {

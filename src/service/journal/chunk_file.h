@@ -64,6 +64,8 @@ class ChunkReader {
   // The next chunk. The footer is checked here, and with it that nothing is missing and nothing
   // follows; it is the last chunk. kCorrupt names the offset, kUnsupported a newer version.
   Result<Chunk> Next();
+  // Returns how many chunks precede the footer, and reads only that.
+  Result<std::uint64_t> CountChunks() const;
   // It is known once a chunk has been read.
   std::uint32_t version() const { return version_; }
 

@@ -418,7 +418,7 @@ TEST_F(FaultsTest, ACopiedBackDirectoryIsRefused) {
   files_.CopyDirectory("backup", kTestDirectory);
   const Error error = OpenError();
   EXPECT_EQ(error.code, ErrorCode::kPermissionDenied);
-  EXPECT_NE(error.message.find("holdfast recover data --token-floor N"), std::string::npos);
+  EXPECT_NE(error.message.find("holdfast recover data`"), std::string::npos);
   EXPECT_EQ(FileJournal::Open(files_, "backup", {}, SmallSegments()).error().code,
             ErrorCode::kPermissionDenied);
 }
@@ -438,7 +438,7 @@ TEST_F(FaultsTest, ACopiedBackSegmentIsRefusedAlthoughTheIdentityFileIsTheOrigin
   ASSERT_TRUE(file->WriteAt(0, old).ok());
   const Error error = OpenError();
   EXPECT_EQ(error.code, ErrorCode::kPermissionDenied);
-  EXPECT_NE(error.message.find("--token-floor"), std::string::npos);
+  EXPECT_NE(error.message.find("holdfast recover"), std::string::npos);
 }
 
 TEST_F(FaultsTest, ADamagedOrMissingIdentityIsAnErrorAndNeverANewLog) {

@@ -47,7 +47,7 @@ class FileJournal : public Journal {
   // newest loadable snapshot (all zero if none): the log must reach back to it.
   // Errors: kCorrupt (file and offset), kPermissionDenied for a directory that may not be written,
   // a copied-back directory (identity does not match) or one that was restored without a token
-  // floor (run `holdfast recover --token-floor N`), kUnsupported for a newer format, kDiskFull,
+  // floor (run `holdfast recover`), kUnsupported for a newer format, kDiskFull,
   // kIo.
   static Result<std::unique_ptr<FileJournal>> Open(storage::FileSystem& files,
                                                    const std::string& directory,

@@ -202,10 +202,9 @@ Status CheckUsable(storage::FileSystem& files, const std::string& directory,
   if (identity.state == DirectoryState::kBlocked) {
     return Error{
         ErrorCode::kPermissionDenied,
-        fmt::format(
-            "{0}: the token floor is not set, so fencing tokens could be issued twice: run "
-            "`holdfast recover {0} --token-floor N` with N at least the highest token ever seen",
-            directory),
+        fmt::format("{0}: the token floor is not set, so fencing tokens could be issued twice: run "
+                    "`holdfast recover {0}`",
+                    directory),
         {},
         {}};
   }
@@ -230,8 +229,7 @@ Error CopiedDirectory(const std::string& directory, const std::string& what) {
   return Error{
       ErrorCode::kPermissionDenied,
       fmt::format("{0} is a copy of a data directory ({1} is not the one that the server wrote), "
-                  "so newer fencing tokens may have been issued: run `holdfast recover {0} "
-                  "--token-floor N` with N at least the highest token ever seen",
+                  "so newer fencing tokens may have been issued: run `holdfast recover {0}`",
                   directory, what),
       {},
       {}};

@@ -19,7 +19,7 @@ enum class DirectoryState {
   kCreating,   // being made: an empty log that nobody has used
   kReady,      // in use
   kRestoring,  // restore did not finish: not all of the log is here
-  kBlocked,    // restored without a token floor, or recover did not finish: recover must be run
+  kBlocked,    // 0.4.0 restored it without a floor, or recover did not finish: recover must be run
   kRecovered,  // recover was run, and the engine has not yet taken note of it
   kMoving,     // its log is about to go on in a cluster, or does: `moving_to` says in which
   kMoved,      // its log goes on in a cluster

@@ -28,6 +28,10 @@ inline constexpr std::string_view kTemporarySuffix = ".tmp";
 inline constexpr std::string_view kPendingBackupName = "backup.tmp";
 // It has the ID of the log once a scheduled backup has been taken since the last recovery.
 inline constexpr std::string_view kBackedUpName = "backed-up";
+// It has the core::Machine::DigestRestoreNeeds that the newest scheduled backup knows.
+inline constexpr std::string_view kBackupKnowsName = "backup-knows";
+// What `restore` or `recover` has found in other backups, until a server has applied it.
+inline constexpr std::string_view kRecoveryFactsName = "recovery-facts";
 // It has the path of the last backup that backup.command has copied.
 inline constexpr std::string_view kBackupCopiedName = "backup-copied";
 
@@ -36,6 +40,14 @@ std::string SnapshotName(std::uint64_t index);
 // The index in the name; nothing if it is not such a name.
 std::optional<std::uint64_t> ParseSegmentName(std::string_view name);
 std::optional<std::uint64_t> ParseSnapshotName(std::string_view name);
+
+// `cluster install` adds it to the backups of a server that has never been used, which no longer
+// count.
+inline constexpr std::string_view kUnusedBackupSuffix = ".unused";
+// Whether a file is named like a scheduled backup.
+inline bool HasBackupSuffix(std::string_view name) {
+  return name.ends_with(".hfb") || name.ends_with(".hfb.kept");
+}
 
 inline std::string PathIn(const std::string& directory, std::string_view name) {
   return directory + "/" + std::string(name);

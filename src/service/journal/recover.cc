@@ -8,7 +8,8 @@
 #include <fmt/core.h>
 
 #include "common/base/log.h"
-#include "service/journal/identity.h"
+#include "common/base/status_macros.h"
+#include "common/storage/replace_file.h"
 #include "service/journal/layout.h"
 #include "service/journal/log_walk.h"
 #include "service/journal/segment_builder.h"
@@ -51,11 +52,15 @@ class UnbrokenRun {
 class Recovery {
  public:
   Recovery(storage::FileSystem& files, std::string directory, RecoverOptions options)
-      : files_(files), directory_(std::move(directory)), options_(options) {}
+      : files_(files), directory_(std::move(directory)), options_(std::move(options)) {}
 
+  Result<RecoverReport> Examine();
   Result<RecoverReport> Perform();
 
  private:
+  Result<bool> IsEmpty() const;
+  Status BeginEmptyLog();
+  Status LoadAndCheck();
   Status LoadWhatThereIs();
   Status BlockDirectory();
   Status RenewTail();
@@ -84,20 +89,16 @@ Result<RecoverReport> Recovery::Perform() {
   if (Status valid = CheckBlock(options_.block); !valid.ok()) {
     return valid.error();
   }
+  HF_RETURN_IF_ERROR(files_.CreateDirectory(directory_));
   const auto lock = files_.LockDirectory(directory_);
   if (!lock.ok()) {
     return lock.error();
   }
-  Status done = RemoveTemporaryFiles(files_, directory_);
-  salvaged_before_ = files_.Exists(PathOf(kSalvagedName));
+  HF_RETURN_IF_ERROR(RemoveTemporaryFiles(files_, directory_));
+  HF_ASSIGN_OR_RETURN(const bool is_empty, IsEmpty());
+  Status done = is_empty ? BeginEmptyLog() : Status();
   if (done.ok()) {
-    done = LoadWhatThereIs();
-  }
-  if (done.ok() && damage_.has_value() && !options_.accept_damage) {
-    Error error = *damage_;
-    error.message +=
-        "; to recover only the entries before the damage, run recover with --accept-damage";
-    return error;
+    done = LoadAndCheck();
   }
   if (done.ok()) {
     done = BlockDirectory();
@@ -113,13 +114,60 @@ Result<RecoverReport> Recovery::Perform() {
     done = salvage ? AdoptSalvaged() : RenewTail();
   }
   if (done.ok()) {
-    identity_.state = DirectoryState::kRecovered;
-    identity_.token_floor = std::max(identity_.token_floor, options_.token_floor);
-    identity_.block = std::max(identity_.block, options_.block);
-    identity_.block_for_policy = identity_.block_for_policy || options_.block_for_policy;
-    done = StoreIdentity(files_, directory_, identity_);
+    done = MarkRecovered(files_, directory_, identity_, options_);
   }
   return done.ok() ? Result<RecoverReport>(report_) : done.error();
+}
+
+Result<RecoverReport> Recovery::Examine() {
+  HF_ASSIGN_OR_RETURN(const bool is_empty, IsEmpty());
+  if (!is_empty) {
+    HF_ASSIGN_OR_RETURN(const auto lock, files_.LockDirectory(directory_));
+    HF_RETURN_IF_ERROR(LoadAndCheck());
+  }
+  return report_;
+}
+
+// Any other file suggests a mistyped path, such as that of the folder above the data directory.
+Result<bool> Recovery::IsEmpty() const {
+  if (!files_.Exists(directory_)) {
+    return true;
+  }
+  HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, files_.List(directory_));
+  const auto other = std::ranges::find_if_not(names, [](const std::string& name) {
+    return name == "LOCK" || name == "lost+found" || name.starts_with('.') ||
+           name.ends_with(kTemporarySuffix);
+  });
+  HF_ASSIGN_OR_RETURN(const DirectoryContent content, ReadDirectory(files_, directory_));
+  if (other != names.end() && !content.identity && content.segments.empty() &&
+      content.snapshots.empty() && !files_.Exists(PathOf(kSalvagedName))) {
+    return InvalidArgument(
+        "DIR", "a server's data directory, or an empty one",
+        fmt::format("{} has no log, but other files, such as {}", directory_, *other));
+  }
+  return other == names.end();
+}
+
+// Without an identity file, a server refuses the directory until the recovery has finished.
+Status Recovery::BeginEmptyLog() {
+  SegmentHeader header;
+  header.log_id = IsZero(options_.log_id) ? RandomId() : options_.log_id;
+  header.first_index = 1;
+  HF_RETURN_IF_ERROR(ReplaceSegment(files_, directory_, header, nullptr, 1, 0));
+  return {};
+}
+
+Status Recovery::LoadAndCheck() {
+  salvaged_before_ = files_.Exists(PathOf(kSalvagedName));
+  HF_RETURN_IF_ERROR(LoadWhatThereIs());
+  report_.log_id = identity_.log_id;
+  if (damage_.has_value() && !options_.accept_damage) {
+    Error error = *damage_;
+    error.message +=
+        "; to recover only the entries before the damage, run recover with --accept-damage";
+    return error;
+  }
+  return {};
 }
 
 Status Recovery::LoadWhatThereIs() {
@@ -254,6 +302,26 @@ Status Recovery::AdoptSalvaged() {
 }
 
 }  // namespace
+
+Result<RecoverReport> ExamineDirectory(storage::FileSystem& files, const std::string& directory,
+                                       bool accept_damage) {
+  return Recovery(files, directory, {.accept_damage = accept_damage}).Examine();
+}
+
+Status MarkRecovered(storage::FileSystem& files, const std::string& directory,
+                     DirectoryIdentity identity, const RecoverOptions& options) {
+  if (!options.facts.empty()) {
+    const std::string path = PathIn(directory, kRecoveryFactsName);
+    HF_RETURN_IF_ERROR(storage::ReplaceFile(files, directory, path,
+                                            path + std::string(kTemporarySuffix),
+                                            [&] { return Result<std::string>(options.facts); }));
+  }
+  identity.state = DirectoryState::kRecovered;
+  identity.token_floor = std::max(identity.token_floor, options.token_floor);
+  identity.block = std::max(identity.block, options.block);
+  identity.block_for_policy = identity.block_for_policy || options.block_for_policy;
+  return StoreIdentity(files, directory, std::move(identity));
+}
 
 Status CheckBlock(Duration block) {
   if (block < Duration::zero() || block > 365 * Seconds(86'400)) {

@@ -53,8 +53,7 @@ Result<DirectoryIdentity> LoadOrCreate(storage::FileSystem& files, const std::st
       return CreateLog(files, directory, options);
     }
     return Corrupt(fmt::format(
-        "{}: missing, but the directory has entries or snapshots: run `holdfast recover {} "
-        "--token-floor N` with N at least the highest token ever seen",
+        "{}: missing, but the directory has entries or snapshots: run `holdfast recover {}`",
         PathIn(directory, kIdentityName), directory));
   }
   auto identity = LoadIdentity(files, directory);

@@ -169,7 +169,7 @@ TEST_F(ToolsTest, ABackupBesideARunningServerIsRestoredWithAllEntries) {
   EXPECT_EQ(VerifyBackup(files_, kBackup).value().last_index, last.index);
   EXPECT_EQ(Backup(files_, kTestDirectory, kBackup).error().code, ErrorCode::kAlreadyExists);
 
-  const auto restored = Restore(files_, kBackup, "restored", 1000);
+  const auto restored = Restore(files_, kBackup, "restored", {1000});
   ASSERT_TRUE(restored.ok()) << restored.error().message;
   auto journal = OpenAsServer("restored");
   ASSERT_TRUE(journal.ok()) << journal.error().message;
@@ -293,26 +293,53 @@ TEST_F(ToolsTest, ABackupWithoutASnapshotOrWithoutEntriesWorks) {
   WriteSnapshot("");
   ASSERT_TRUE(Backup(files_, kTestDirectory, "backups/snapshot").ok());
   for (const std::string name : {"empty", "entries", "snapshot"}) {
-    ASSERT_TRUE(Restore(files_, "backups/" + name, "restored/" + name, 5).ok()) << name;
+    ASSERT_TRUE(Restore(files_, "backups/" + name, "restored/" + name, {5}).ok()) << name;
     auto journal = OpenAsServer("restored/" + name);
     ASSERT_TRUE(journal.ok()) << journal.error().message;
     EXPECT_EQ((*journal)->Last().index, name == "empty" ? 0U : 1U);
   }
 }
 
-TEST_F(ToolsTest, WithoutATokenFloorARestoredDirectoryNeedsRecover) {
+TEST_F(ToolsTest, ADirectoryThatWasRestoredWithoutAFloorNeedsRecover) {
   Open();
   AppendBatch({100});
   ASSERT_TRUE(Backup(files_, kTestDirectory, kBackup).ok());
-  ASSERT_TRUE(Restore(files_, kBackup, "restored", std::nullopt).ok());
+  ASSERT_TRUE(Restore(files_, kBackup, "restored", {1}).ok());
+  DirectoryIdentity identity = LoadIdentity(files_, "restored").value();
+  identity.state = DirectoryState::kBlocked;  // Release 0.4.0 left it so.
+  ASSERT_TRUE(StoreIdentity(files_, "restored", identity).ok());
   const auto refused = OpenAsServer("restored");
   ASSERT_EQ(refused.error().code, ErrorCode::kPermissionDenied);
-  EXPECT_NE(refused.error().message.find("holdfast recover restored --token-floor N"),
-            std::string::npos);
+  EXPECT_NE(refused.error().message.find("holdfast recover restored`"), std::string::npos);
   ASSERT_TRUE(Recover(files_, "restored", {.token_floor = 77, .accept_damage = false}).ok());
   const auto opened = OpenAsServer("restored");
   ASSERT_TRUE(opened.ok()) << opened.error().message;
   EXPECT_EQ((*opened)->TokenFloor(), 77U);
+}
+
+TEST_F(ToolsTest, AnEmptyDirectoryCanBeRecoveredButAnUnrelatedOneCannot) {
+  EXPECT_TRUE(IsZero(ExamineDirectory(files_, "lost", false).value().log_id));
+  EXPECT_FALSE(files_.Exists("lost"));
+  ASSERT_TRUE(Recover(files_, "lost", {.token_floor = 77, .log_id = Id128{7}}).ok());
+  const auto opened = OpenAsServer("lost");
+  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  EXPECT_TRUE((*opened)->Recovered());
+  EXPECT_EQ((*opened)->LogId(), Id128{7});
+  ASSERT_TRUE(files_.CreateDirectory("home").ok());
+  ASSERT_TRUE(files_.Create("home/notes").ok());
+  EXPECT_EQ(Recover(files_, "home", {77}).error().field, "DIR");
+}
+
+TEST_F(ToolsTest, TheOutlineOfABackupBoundsItsLastIndex) {
+  Open();
+  FillSegments(2);
+  const BackupSummary summary = Backup(files_, kTestDirectory, kBackup).value();
+  const BackupOutline outline = ReadBackupOutline(files_, kBackup).value();
+  EXPECT_EQ(outline.log_id, summary.log_id);
+  EXPECT_EQ(outline.last_index_max, summary.last_index);
+  const auto file = std::move(files_.Open(kBackup, false).value());
+  ASSERT_TRUE(file->WriteAt(file->Size().value(), "more").ok());
+  EXPECT_EQ(ReadBackupOutline(files_, kBackup).error().code, ErrorCode::kCorrupt);
 }
 
 TEST_F(ToolsTest, ADamagedBackupIsRefusedBeforeAnythingIsWritten) {
@@ -326,7 +353,7 @@ TEST_F(ToolsTest, ADamagedBackupIsRefusedBeforeAnythingIsWritten) {
     SimulatedFileSystem disk(files_);
     disk.FlipBit(kBackup, offset, static_cast<unsigned>(offset % 8));
     EXPECT_EQ(VerifyBackup(disk, kBackup).error().code, ErrorCode::kCorrupt);
-    EXPECT_EQ(Restore(disk, kBackup, "restored", 5).error().code, ErrorCode::kCorrupt);
+    EXPECT_EQ(Restore(disk, kBackup, "restored", {5}).error().code, ErrorCode::kCorrupt);
     EXPECT_FALSE(disk.Exists("restored"));
   }
   files_.Truncate(kBackup, size - 1);
@@ -337,10 +364,10 @@ TEST_F(ToolsTest, RestoreNeedsAnEmptyDirectoryAndAValidFloor) {
   Open();
   AppendBatch({100});
   ASSERT_TRUE(Backup(files_, kTestDirectory, kBackup).ok());
-  EXPECT_EQ(Restore(files_, kBackup, kTestDirectory, 5).error().code, ErrorCode::kBusy);
+  EXPECT_EQ(Restore(files_, kBackup, kTestDirectory, {5}).error().code, ErrorCode::kBusy);
   journal_.reset();
-  EXPECT_EQ(Restore(files_, kBackup, kTestDirectory, 5).error().code, ErrorCode::kAlreadyExists);
-  EXPECT_EQ(Restore(files_, kBackup, "restored", 0).error().code, ErrorCode::kInvalidArgument);
+  EXPECT_EQ(Restore(files_, kBackup, kTestDirectory, {5}).error().code, ErrorCode::kAlreadyExists);
+  EXPECT_EQ(Restore(files_, kBackup, "restored", {0}).error().code, ErrorCode::kInvalidArgument);
 }
 
 TEST_F(ToolsTest, ADamagedDirectoryGivesNoBackup) {
@@ -358,13 +385,13 @@ TEST_F(ToolsTest, ARestoreThatDidNotFinishCannotBeUsed) {
   journal_.reset();
   const std::uint64_t before = files_.SyncPoints();
   SimulatedFileSystem counted(files_);
-  ASSERT_TRUE(Restore(counted, kBackup, "restored", 5).ok());
+  ASSERT_TRUE(Restore(counted, kBackup, "restored", {5}).ok());
   const std::uint64_t points = counted.SyncPoints() - before;
   ASSERT_GT(points, 4U);
   for (std::uint64_t point = 0; point < points; ++point) {
     SimulatedFileSystem disk(files_);
     disk.PowerOffAtSyncPoint(before + point);
-    ASSERT_FALSE(Restore(disk, kBackup, "restored", 5).ok());
+    ASSERT_FALSE(Restore(disk, kBackup, "restored", {5}).ok());
     disk.CrashPower(point, FateOdds{});
     // Either nothing says that it is a log, or it is known to be incomplete, or it is complete.
     const auto snapshot = SnapshotStore(disk, "restored").LoadNewest().value();
@@ -541,8 +568,8 @@ TEST_F(ToolsTest, ABlockThatWasSaidLastsUntilTheEngineHasTakenNote) {
   Open();
   FillSegments(1);
   ASSERT_TRUE(Backup(files_, kTestDirectory, kBackup).ok());
-  EXPECT_EQ(Restore(files_, kBackup, "restored", 5, -Seconds(1)).error().field, "block");
-  ASSERT_TRUE(Restore(files_, kBackup, "restored", 5, Seconds(86'400)).ok());
+  EXPECT_EQ(Restore(files_, kBackup, "restored", {5, -Seconds(1)}).error().field, "block");
+  ASSERT_TRUE(Restore(files_, kBackup, "restored", {5, Seconds(86'400)}).ok());
   ASSERT_TRUE(Recover(files_, "restored", {.token_floor = 5, .block = Seconds(60)}).ok());
   auto opened = OpenAsServer("restored");
   ASSERT_TRUE(opened.ok()) << opened.error().message;

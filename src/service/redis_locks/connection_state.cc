@@ -223,7 +223,7 @@ std::variant<Value, Job> ConnectionState::EndTransaction(bool run) {
 
 Value ConnectionState::Select(std::string_view argument) {
   const std::int64_t database = ParseInteger(argument).value_or(-1);
-  if (database < 0 || database >= kDatabases) {
+  if (database < 0 || database >= core::kRedisDatabases) {
     return Value::Error("ERR DB index is out of range");
   }
   // A transaction cannot span databases.

@@ -11,7 +11,6 @@ namespace holdfast::redis_locks {
 
 class ConnectionState {
  public:
-  static constexpr std::int64_t kDatabases = 16;
   struct StateCommand {
     std::string_view name;
     int arity = 0;

@@ -197,13 +197,14 @@ TEST_F(RedisLocks, ALockThatIsBeingBrokenIsReleasedButNotExtended) {
   EXPECT_EQ(Execute({"DELEX", "k", "IFEQ", "v"}, "there"), "1");
 }
 
-TEST_F(RedisLocks, ARecoveryWaitsForTheLongestExpiry) {
+TEST_F(RedisLocks, ARecoveryWaitsForTheLongestExpiryThatThePolicyAllows) {
+  EXPECT_EQ(checked.machine().PlanRecovery({}).Longest(), Seconds(610));
   Execute({"SET", "k", "v", "NX", "EX", "7200"});
   Execute({"DEL", "k"});
   checked.ReplaceBySnapshot();
   Lock("restored");
   const core::BeginRecovery recovery = checked.machine().PlanRecovery({.token_floor = 100});
-  EXPECT_GE(recovery.namespaces.at(0).times.locks, Seconds(7200));
+  EXPECT_EQ(recovery.namespaces.at(0).times.locks, core::Policy{}.redis_ttl_max);
   ApplyNative(recovery);
   EXPECT_EQ(Execute({"PEXPIRE", "restored", "500"}), "0");
   EXPECT_THAT(Lock("k"), HasSubstr("GRANTS_BLOCKED"));
@@ -383,6 +384,9 @@ TEST_F(RedisCommands, ARecoveryWaitsForALongLockThatWasReleased) {
       Lock("short");
     }
   }
+  core::PolicyPatch patch;
+  patch.redis_ttl_max = kDay;
+  ASSERT_TRUE(SetPolicy(patch).ok());
   const core::BeginRecovery recovery = PlanRecovery();
   EXPECT_EQ(recovery.namespaces.at(0).times.locks, 5 * kDay);
   EXPECT_TRUE(core::Check(recovery).ok());

@@ -217,7 +217,7 @@ JobExecutor::Next JobExecutor::Finish(Value value) {
 
 engine::Request JobExecutor::BuildRequest() const {
   const ClientIdentity& client = working_set_.client();
-  const std::string name_space = NamespaceOfDatabase(job_.database);
+  const std::string name_space = core::NamespaceOfDatabase(job_.database);
   switch (request_type_) {
     case RequestType::kScriptRight:
       return core::Query(core::FindScript{});

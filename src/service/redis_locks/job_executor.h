@@ -36,11 +36,6 @@ struct SharedState {
   std::function<void(const RefusalNote&, const RefusedClient&)> on_refusal;
 };
 
-// Returns the namespace that stands for a database of SELECT.
-inline std::string NamespaceOfDatabase(std::int64_t database) {
-  return database == 0 ? "default" : "redis-" + std::to_string(database);
-}
-
 // A command together with its own copy of the arguments.
 class Invocation {
  public:

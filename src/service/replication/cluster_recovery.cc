@@ -10,12 +10,13 @@
 
 #include <fmt/core.h>
 
-#include "service/core/identities/identities.h"
+#include "common/base/status_macros.h"
+#include "service/codec/batch_codec.h"
+#include "service/core/domains/domains.h"
 #include "service/core/machine.h"
-#include "service/core/quota/limits.h"
-#include "service/core/recovery/promises.h"
 #include "service/engine/engine.h"
 #include "service/journal/chain.h"
+#include "service/journal/log_id.h"
 #include "service/replication/etcd_append.h"
 #include "service/replication/etcd_layout.h"
 #include "service/replication/log_memory.h"
@@ -30,6 +31,8 @@ namespace {
 constexpr int kTries = 20;
 constexpr Duration kBetweenTries = Millis(250);
 constexpr Duration kBeatsSeen = Seconds(3);  // longer than a node takes between two of them
+// The new log begins in one transaction, and etcd takes 1.5 MiB by default.
+constexpr std::size_t kIdentityChangesBytesMax = std::size_t{1} << 20U;
 constexpr std::uint64_t kWholeLog = std::numeric_limits<std::uint64_t>::max();
 
 // The records of the old log that are there and whole.
@@ -82,14 +85,17 @@ class Recovery {
       }
     }
     for (const auto step : {&Recovery::ReadRecords, &Recovery::NobodyRuns, &Recovery::LoadDirectory,
-                            &Recovery::Replay, &Recovery::Decide,
-                            // What was written before the fence counts too, tokens above all.
-                            &Recovery::Fence, &Recovery::ReadRecords, &Recovery::Replay,
+                            &Recovery::Replay, &Recovery::Decide}) {
+      HF_RETURN_IF_ERROR((this->*step)());
+    }
+    if (options_.is_dry_run) {
+      return report_;
+    }
+    // What was written before the fence counts too, tokens above all.
+    for (const auto step : {&Recovery::Fence, &Recovery::ReadRecords, &Recovery::Replay,
                             &Recovery::Decide, &Recovery::KeepState, &Recovery::DropSlots,
                             &Recovery::LeaveSource, &Recovery::BeginLog}) {
-      if (Status done = (this->*step)(); !done.ok()) {
-        return done.error();
-      }
+      HF_RETURN_IF_ERROR((this->*step)());
     }
     return report_;
   }
@@ -168,18 +174,13 @@ class Recovery {
           {},
           {}};
     }
-    // The last token of a current source is the newest.
-    if (options_.token_floor == 0 && !source_is_current_ && !KeepsFloor()) {
-      return InvalidArgument("token_floor", "at least the highest token ever seen",
-                             "this etcd may have been restored or replaced, so its token floor may "
-                             "be lower than tokens that were already issued: pass --token-floor");
-    }
-    return {};
+    return CheckSameService(options_, records_.cluster ? records_.cluster->log_id : Id128{},
+                            "the log in etcd under " + options_.prefix);
   }
 
   // Whether the floor record is surely the newest that there was. Then `before_` has a value.
   bool KeepsFloor() const {
-    return options_.source == nullptr && records_.cluster &&
+    return options_.source == nullptr && !options_.is_one_member && records_.cluster &&
            records_.cluster->format != etcd::kStoppedLog && records_.floor && before_ &&
            records_.cluster->etcd_cluster_id == records_.etcd_cluster_id &&
            before_->spare_entries != etcd::kNoSpareEntries && options_.spare_entries &&
@@ -211,6 +212,9 @@ class Recovery {
 
   Status LoadDirectory() {
     machine_ = std::make_unique<core::Machine>();
+    if (options_.is_dry_run) {
+      return TakeSource(0);
+    }
     if (options_.directory.empty()) {
       return {};
     }
@@ -314,34 +318,52 @@ class Recovery {
                       "in between are lost, unless another node's directory has them",
                       options_.directory, end_.last.index, records_.trim->first_index));
     }
-    const std::uint64_t floor = records_.floor ? records_.floor->token_floor : 0;
-    report_.token_floor = std::max({options_.token_floor, floor, machine_->last_token(),
-                                    memory_.token, records_.cluster ? records_.cluster->token : 0});
-    const bool all_lost = end_.last.index == 0;
-    if (all_lost && options_.block == Duration::zero()) {
-      return InvalidArgument(
-          "block", "at least the longest TTL and lock-delay of any namespace",
-          "all state is lost, so it is unknown how long earlier leases may last: pass --block");
-    }
-    if (!source_is_current_) {
-      const core::RecoverySettings settings{report_.token_floor, options_.block,
-                                            EngineOptions{}.failover_grace,
-                                            options_.block_for_policy};
-      // The default policy of an empty state says nothing about the lost one.
-      const auto plan = [&](const core::RecoverySettings& with) {
-        return all_lost ? core::Promises().Plan(with) : machine_->PlanRecovery(with);
-      };
-      loss_ = plan(settings);
-      report_.short_blocks = core::FindShortBlocks(plan, settings);
-      report_.identities = machine_->identities().ChangedSince(0);
-      if (all_lost) {
-        loss_->others.quota = core::CountedFor(core::kQuotaLeaseMax + core::kReserveTime);
-      }
-      report_.block = loss_->others.locks;  // No namespace has a longer one.
-    }
     report_.state_index = end_.last.index;
-    report_.log_id = source_is_current_ ? options_.source->log_id : clock_.NewId();
-    return {};
+    if (source_is_current_) {
+      report_.token_floor = machine_->last_token();
+      report_.log_id = options_.source->log_id;
+      return {};
+    }
+    const Id128 previous = FindPreviousLog();
+    report_.log_id = journal::NextLogId(previous, clock_.NewId());
+    if (!request_.has_value()) {
+      request_ = CreateRequest(options_, *machine_);
+      if (!journal::IsSameService(previous, options_.log_of_backups)) {
+        request_->backups.clear();
+      }
+    }
+    request_->reported_token = std::max(
+        {options_.reported_token, memory_.token, records_.cluster ? records_.cluster->token : 0});
+    request_->reserved_token = records_.floor ? records_.floor->token_floor : 0;
+    request_->is_final = KeepsFloor();
+    HF_ASSIGN_OR_RETURN(report_.decision,
+                        core::DecideRecovery(*machine_, *request_, clock_.Wall()));
+    report_.token_floor = report_.decision->floor.value;
+    core::RecoveryCommands commands = core::PlanRecoveryCommands(
+        *machine_, {report_.token_floor, options_.block, options_.block_for_policy},
+        report_.decision->known, EngineOptions{}.failover_grace);
+    report_.block = commands.begin.Longest();
+    loss_ = std::move(commands.begin);
+    identity_changes_.commands = std::move(commands.identity_changes);
+    ByteWriter bytes;
+    codec::EncodeBatch(identity_changes_, core::kFeatureLevelMax, bytes);
+    return bytes.size() <= kIdentityChangesBytesMax
+               ? Status()
+               : InvalidArgument("SOURCE", "1 MiB of changes to identities",
+                                 "too many identities have changed since this state: restore the "
+                                 "newest backup instead");
+  }
+
+  // Returns the ID of the log that is lost, or zero if nothing remembers it.
+  Id128 FindPreviousLog() const {
+    for (const Id128& id : {options_.source != nullptr ? options_.source->log_id : Id128{},
+                            records_.cluster ? records_.cluster->log_id : Id128{},
+                            directory_ != nullptr ? directory_->log_id() : Id128{}}) {
+      if (!IsZero(id)) {
+        return id;
+      }
+    }
+    return options_.log_of_backups;
   }
 
   // The state is on disk before anything of the log is dropped.
@@ -416,9 +438,13 @@ class Recovery {
         etcd::Put{layout_.Trim(), etcd::EncodeRecord(etcd::TrimRecord{
                                       directory_ != nullptr ? end_.last.index + 1 : 1})},
         etcd::Put{layout_.Floor(), etcd::EncodeRecord(etcd::FloorRecord{report_.token_floor})}};
-    for (const journal::Entry& entry : engine.Seal(clock_)) {
-      txn.then.emplace_back(etcd::Put{layout_.Slot(entry.index), etcd::EncodeEntry(entry)});
-    }
+    engine.AddOwnCommands(std::move(identity_changes_.commands));
+    do {
+      for (const journal::Entry& entry : engine.Seal(clock_)) {
+        txn.then.emplace_back(etcd::Put{layout_.Slot(entry.index), etcd::EncodeEntry(entry)});
+      }
+      engine.Committed();  // This state is thrown away, and only leads to the next batch.
+    } while (engine.HasOwnCommands());
     txn.otherwise = {etcd::Get{layout_.Epoch(), {}}};
     const Result<etcd::TxnResult> begun = Call(txn);
     if (!begun.ok()) {
@@ -451,10 +477,32 @@ class Recovery {
   etcd::EpochRecord mine_;
   etcd::Revision epoch_revision_ = 0;
   std::optional<core::BeginRecovery> loss_;  // A migration loses nothing.
+  std::optional<core::RecoveryRequest> request_;
+  core::Batch identity_changes_;
   ClusterRecoveryReport report_;
 };
 
 }  // namespace
+
+Status CheckSameService(const ClusterRecoveryOptions& options, const Id128& present,
+                        const std::string& where) {
+  return options.source == nullptr || options.source->current || options.accept_other_log
+             ? Status()
+             : journal::CheckSameService(options.source->log_id, present, where);
+}
+
+core::RecoveryRequest CreateRequest(const ClusterRecoveryOptions& options,
+                                    const core::Machine& machine) {
+  core::RecoveryRequest request{.token_floor = options.token_floor,
+                                .block = options.block,
+                                .block_for_policy = options.block_for_policy,
+                                .reported_token = options.reported_token,
+                                .backups = options.backups};
+  if (options.find_ceiling) {
+    request.region_ceiling = options.find_ceiling(machine.domains().topology());
+  }
+  return request;
+}
 
 Result<ClusterRecoveryReport> RecoverCluster(storage::FileSystem& files, Clock& clock,
                                              const EtcdCall& call, const Pause& pause,

@@ -1,6 +1,6 @@
 // What `holdfast recover --etcd` does: begins a new log in etcd when the old one cannot go on,
-// because every node has lost its disk, or etcd was restored or replaced. It leads for exactly one
-// batch, which says that state was lost: tokens go on above the floor, and nothing is granted until
+// because every node has lost its disk, or etcd was restored or replaced. It leads only for the
+// batches which say that state was lost: tokens go on above the floor, and nothing is granted until
 // old promises are over. Semantics: docs/internals/protocols/replication.md.
 #pragma once
 
@@ -15,7 +15,8 @@
 #include "common/base/time.h"
 #include "common/storage/file_system.h"
 #include "holdfast/result.h"
-#include "service/core/recovery/promises.h"
+#include "service/core/domains/topology.h"
+#include "service/core/recovery/decision.h"
 #include "service/engine/snapshots.h"
 #include "service/replication/etcd_wire.h"
 #include "service/replication/log_replay.h"
@@ -28,9 +29,18 @@ struct ClusterRecoveryOptions {
   // A node's data directory, whose newest snapshot is the state to begin with; empty: the log in
   // etcd, if it is there from its beginning, else nothing.
   std::string directory;
-  // At least the highest token that anybody may have seen; 0: the floor that is kept in etcd, which
-  // is taken only if that etcd was surely not restored.
-  std::uint64_t token_floor = 0;
+  std::uint64_t token_floor = 0;     // `--token-floor`, or 0.
+  std::uint64_t reported_token = 0;  // The highest that this machine or its peers have seen.
+  // This etcd is a copy of one member, so its floor record may be older than that of the others.
+  bool is_one_member = false;
+  // Only in a region: returns the highest ceiling of the tier and the other regions.
+  std::function<Result<core::Token>(const core::Topology& known)> find_ceiling;
+  // What other backups know, and the ID of one of their logs. They are ignored if the log that is
+  // recovered belongs to another service.
+  std::vector<core::StateFacts> backups;
+  Id128 log_of_backups{};
+  bool accept_other_log = false;  // `source` may replace the log of another service.
+  bool is_dry_run = false;        // It needs a `source`, and changes nothing.
   // To begin the log with, instead of what etcd and the directory have; then the directory must be
   // new. Null: none. Is moved from.
   SavedState* source = nullptr;
@@ -56,11 +66,18 @@ struct ClusterRecoveryReport {
   std::uint64_t entries_dropped = 0;  // that do not continue it
   bool is_cut_short = false;          // See LogReplay.
   std::uint64_t token_floor = 0;
-  Duration block{};  // the longest of any namespace
-  std::vector<core::ShortBlock> short_blocks;
-  // The identities of the new log, unless no state was lost.
-  std::optional<std::vector<core::IdentityRecord>> identities;
+  Duration block{};                                // the longest of any namespace
+  std::optional<core::RecoveryDecision> decision;  // It is absent if no state was lost.
 };
+
+// Fails unless `options.source` may take the place of the log `present`, which is zero if there is
+// none. `where` names that log in the message.
+Status CheckSameService(const ClusterRecoveryOptions& options, const Id128& present,
+                        const std::string& where);
+
+// Returns what `options` say about the recovery of this state. It calls `find_ceiling`.
+core::RecoveryRequest CreateRequest(const ClusterRecoveryOptions& options,
+                                    const core::Machine& machine);
 
 using Pause = std::function<void(Duration)>;
 

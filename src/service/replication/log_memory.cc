@@ -5,6 +5,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "service/journal/layout.h"
 #include "service/replication/etcd_layout.h"
 
@@ -38,7 +39,30 @@ std::optional<Copy> Decode(std::string_view bytes) {
   return in.ok() && copy.ok() ? std::optional(*copy) : std::nullopt;
 }
 
+struct NewestCopy {
+  Copy copy;  // Its number is 0 if no copy is intact.
+  std::uint64_t place = 0;
+};
+
+Result<NewestCopy> FindNewestCopy(const storage::File& file) {
+  NewestCopy newest;
+  for (std::uint64_t at = 0; at < kCopies; ++at) {
+    HF_ASSIGN_OR_RETURN(const std::string bytes, file.ReadAt(at * kCopyBytes, kCopyBytes));
+    if (const std::optional<Copy> copy = Decode(bytes);
+        copy.has_value() && copy->number > newest.copy.number) {
+      newest = {*copy, at};
+    }
+  }
+  return newest;
+}
+
 }  // namespace
+
+LogMemory ReadLogMemory(storage::FileSystem& files, const std::string& directory) {
+  const auto file = files.Open(journal::PathIn(directory, kLogMemoryName), true);
+  const Result<NewestCopy> newest = file.ok() ? FindNewestCopy(**file) : file.error();
+  return newest.ok() ? newest->copy.memory : LogMemory();
+}
 
 Result<std::unique_ptr<LogMemoryFile>> LogMemoryFile::Open(storage::FileSystem& files,
                                                            const std::string& directory) {
@@ -60,20 +84,11 @@ Result<std::unique_ptr<LogMemoryFile>> LogMemoryFile::Open(storage::FileSystem& 
     const Status synced = files.SyncDirectory(directory);
     return synced.ok() ? Result<std::unique_ptr<LogMemoryFile>>(std::move(opened)) : synced.error();
   }
-  bool any = false;
-  for (std::uint64_t at = 0; at < kCopies; ++at) {
-    const Result<std::string> bytes = opened->written_->ReadAt(at * kCopyBytes, kCopyBytes);
-    if (!bytes.ok()) {
-      return bytes.error();
-    }
-    const std::optional<Copy> copy = Decode(*bytes);
-    if (copy.has_value() && copy->number > opened->writes_) {
-      opened->loaded_ = copy->memory;
-      opened->writes_ = copy->number;
-      opened->copy_ = (at + 1) % kCopies;
-    }
-    any = any || copy.has_value();
-  }
+  HF_ASSIGN_OR_RETURN(const NewestCopy newest, FindNewestCopy(*opened->written_));
+  const bool any = newest.copy.number > 0;
+  opened->loaded_ = newest.copy.memory;
+  opened->writes_ = newest.copy.number;
+  opened->copy_ = any ? (newest.place + 1) % kCopies : 0;
   // The next write overwrites the oldest copy, so the others must be on the disk by then.
   if (const Status synced = opened->synced_->Sync(); !synced.ok()) {
     return synced.error();

@@ -37,6 +37,9 @@ void Archive(A& a, LogMemory& m) {
   a(m.log_id, m.revision, m.last.index, m.last.epoch, m.last.hash, m.token);
 }
 
+// Returns the record, or an empty one. It changes nothing, so the node may be running.
+LogMemory ReadLogMemory(storage::FileSystem& files, const std::string& directory);
+
 class LogMemoryFile {
  public:
   // The directory must exist. A damaged file counts as empty, and is logged.

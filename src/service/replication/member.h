@@ -90,6 +90,8 @@ struct MemberOptions {
   std::function<Id128()> file_identities = {};  // Returns that field of the node's record.
   std::function<std::vector<journal::etcd::MachineAlarm>()> alarms = {};  // So does this.
   UpgradeBackupSource upgrade_backup = {};
+  // If etcd has no log, this node fails with this error instead of beginning one.
+  std::function<Status()> check_new_log = {};
 };
 
 class MemberHost {

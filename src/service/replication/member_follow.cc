@@ -109,6 +109,11 @@ void Member::OnRecords(const etcd::TxnResult& result) {
       StopLog("the log that this node has followed is gone from etcd");
       return;
     }
+    if (const Status allowed = options_.check_new_log ? options_.check_new_log() : Status();
+        !allowed.ok()) {
+      Fail(allowed.error());
+      return;
+    }
     etcd_cluster_id_ = result.cluster_id;
     Begin(Step::kBootstrap);
     return;

@@ -15,9 +15,10 @@
 namespace holdfast::engine {
 namespace {
 
-// Tokens are reserved in blocks; a batch grants far fewer than the margin.
+// Tokens are reserved in blocks; a batch grants far fewer than the margin. A recovery continues
+// above the block, so a larger one would lift the tokens of a young log above the clock.
 constexpr std::uint64_t kTokenMargin = 100'000;
-constexpr std::uint64_t kTokenBlock = 10'000'000;
+constexpr std::uint64_t kTokenBlock = 1'000'000;
 constexpr std::size_t kEntryBytesLeast = 4096;
 constexpr std::size_t kCrowd = 8;          // clients that are worth a longer wait
 constexpr std::size_t kLargeBatch = 1024;  // requests that are worth no wait for more

@@ -23,9 +23,7 @@ constexpr int kCompareTries = 40;  // After so many tries, no further member wil
 constexpr Duration kEndOfLog = Seconds(10);
 
 Status RollbackError(const std::string& what) {
-  return Planted(Bug::kForgetsTheLog)
-             ? Status()
-             : CorruptError(what + "; run `holdfast recover --etcd ... --token-floor N`");
+  return Planted(Bug::kForgetsTheLog) ? Status() : CorruptError(what + "; run `holdfast recover`");
 }
 
 }  // namespace

@@ -114,22 +114,23 @@ class PinnedLog {
 };
 
 Status CheckSameLog(storage::FileSystem& files, const std::string& directory, const Id128& log_id) {
-  const std::string path = journal::PathIn(directory, journal::kLogIdName);
-  if (!files.Exists(path)) {
-    return {};  // The node has only just joined.
-  }
-  HF_ASSIGN_OR_RETURN(const auto file, files.Open(path, true));
-  HF_ASSIGN_OR_RETURN(const std::string text, file->ReadAt(0, 64));
   // A damaged file must not prevent a backup, whose entries still have to continue the hash chain.
-  if (ParseId(text).value_or(log_id) == log_id) {
+  const Id128 own = ReadLogIdOfNode(files, directory);
+  if (IsZero(own) || own == log_id) {
     return {};
   }
   return InvalidArgument("DIR", "the directory of a node of this cluster",
                          fmt::format("{} belongs to the log {}, but etcd has the log {}", directory,
-                                     text, ToHex(log_id)));
+                                     ToHex(own), ToHex(log_id)));
 }
 
 }  // namespace
+
+Id128 ReadLogIdOfNode(storage::FileSystem& files, const std::string& directory) {
+  const auto file = files.Open(journal::PathIn(directory, journal::kLogIdName), true);
+  const Result<std::string> text = file.ok() ? (*file)->ReadAt(0, 64) : file.error();
+  return text.ok() ? ParseId(*text).value_or(Id128{}) : Id128{};
+}
 
 Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& backup) {
   SavedState state;
@@ -174,7 +175,8 @@ Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& 
       return begun.error();
     }
   }
-  state.token_floor = read->token_floor;
+  state.log_id = read->log_id;
+  state.backup = *read;
   const journal::SnapshotHeader& header = read->snapshot;
   state.end = behind.last.index > 0
                   ? behind

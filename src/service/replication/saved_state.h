@@ -23,11 +23,15 @@ struct SavedState {
   // For a server's directory, this holds the directory's lock.
   std::unique_ptr<journal::FileJournal> journal;
   Id128 log_id{};
-  std::uint64_t token_floor = 0;  // That of a backup whose recovery had yet to be applied.
+  journal::BackupSummary backup;  // It is set if the state is that of a backup.
   std::string moving_to;          // It is set if an earlier move to this target did not finish.
 };
 
 Result<SavedState> StateOfBackup(storage::FileSystem& files, const std::string& backup);
+
+// Returns the ID of the log that a node's directory belongs to. It is zero if the node has only
+// just joined, or if the file is damaged.
+Id128 ReadLogIdOfNode(storage::FileSystem& files, const std::string& directory);
 
 // Loads the state from the data directory of an embedded server. The errors are those of a start,
 // and kBusy if the server is running.

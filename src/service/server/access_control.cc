@@ -9,6 +9,7 @@
 #include "common/net/listen.h"
 #include "common/storage/posix_file_system.h"
 #include "common/storage/replace_file.h"
+#include "service/core/identities/identities.h"
 #include "service/rights/log_identities.h"
 
 namespace holdfast::server {
@@ -90,6 +91,30 @@ void AccessControl::OnState(const core::Machine& machine, bool follows) {
     // This waits for the disk only after an import. Reload repeats and reports a failure.
     (void)SaveMemory();
   }
+  const core::Identities& identities = machine.identities();
+  if (core::StoresFileRevocations(machine.feature_level()) &&
+      (!revoked_in_log_.has_value() ||
+       last_revoked_in_log_ != identities.last_revoked_file_token())) {
+    last_revoked_in_log_ = identities.last_revoked_file_token();
+    const std::lock_guard lock(log_mutex_);
+    revoked_in_log_.emplace(std::from_range, identities.revoked_file_tokens());
+  }
+}
+
+std::vector<auth::TokenHash> AccessControl::ListUnrecordedRevocations() {
+  std::unique_lock memory_lock(memory_mutex_);
+  std::vector<auth::TokenHash> tokens = memory_.ListRevoked();
+  memory_lock.unlock();
+  const std::lock_guard lock(log_mutex_);
+  if (!revoked_in_log_.has_value()) {
+    return {};
+  }
+  // The log has forgotten the oldest ones of a full list, and must not be told them again.
+  if (revoked_in_log_->size() == core::kRevokedFileTokensKept) {
+    tokens.erase(tokens.begin(), tokens.begin() + std::ssize(tokens) / 2);
+  }
+  std::erase_if(tokens, [&](const auto& token) { return revoked_in_log_->contains(token); });
+  return tokens;
 }
 
 Status AccessControl::SaveMemory() {

@@ -6,7 +6,9 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "common/auth/authenticator.h"
 #include "common/auth/token_memory.h"
@@ -32,6 +34,9 @@ class AccessControl {
   Status Reload(const std::function<Result<Config>()>& source = {});
   void OnState(const core::Machine& machine, bool follows);
 
+  // Returns the tokens that were deleted from the files, and that the log can record but has not.
+  std::vector<auth::TokenHash> ListUnrecordedRevocations();
+
  private:
   AccessControl() = default;
   Status SaveMemory();
@@ -43,6 +48,10 @@ class AccessControl {
   std::mutex memory_mutex_;
   auth::TokenMemory memory_;
   std::string saved_memory_;
+  // This has a mutex of its own, because the runner must not wait while the memory is saved.
+  std::mutex log_mutex_;
+  std::optional<std::set<auth::TokenHash>> revoked_in_log_;  // It is set once the log can have any.
+  auth::TokenHash last_revoked_in_log_{};                    // Only OnState uses it.
 };
 
 }  // namespace holdfast::server

@@ -14,10 +14,42 @@ namespace {
 constexpr Duration kOneDay = Seconds(86'400);
 constexpr WallTime kFirstDay(20'000 * kOneDay);
 
-void AddBackup(std::vector<StoredBackup>& backups, WallTime time) {
-  backups.push_back({backups.empty() ? 1 : backups.back().number + 1, time});
-  backups.erase(backups.begin(),
-                backups.begin() + static_cast<std::ptrdiff_t>(CountSurplus(backups, 7, kOneDay)));
+void AddBackup(std::vector<StoredBackup>& backups, WallTime time, bool follows_change = false) {
+  backups.push_back({backups.empty() ? 1 : backups.back().number + 1, time, follows_change});
+  for (const StoredBackup& surplus : FindSurplus(backups, 7, kOneDay)) {
+    std::erase(backups, surplus);
+  }
+}
+
+TEST(BackupFolder, BackupsAfterChangesDisplaceNoDailyOneAndDoNotOutliveThem) {
+  std::vector<StoredBackup> backups;
+  for (int day = 0; day < 30; ++day) {
+    AddBackup(backups, kFirstDay + day * kOneDay);
+    for (int change = 0; change < (day < 20 ? 100 : 0); ++change) {
+      AddBackup(backups, kFirstDay + day * kOneDay, true);
+    }
+    EXPECT_EQ(std::ranges::count(backups, false, &StoredBackup::follows_change),
+              std::min(day + 1, 7));
+    EXPECT_EQ(std::ranges::count(backups, true, &StoredBackup::follows_change), day < 26 ? 3 : 0);
+  }
+}
+
+TEST(ChangeBackupLimit, AllowsABurstAndThenOnePerMinuteOrATenthOfTheTime) {
+  const auto count_in_an_hour = [](Duration each) {
+    ChangeBackupLimit limit;
+    int count = 0;
+    const BootTime start(Seconds(1000));
+    for (BootTime now = start; now < start + Seconds(3600); now += Seconds(1)) {
+      if (limit.Allows(now)) {
+        limit.Record(now, now + each);
+        now += each;
+        ++count;
+      }
+    }
+    return count;
+  };
+  EXPECT_EQ(count_in_an_hour({}), 65);
+  EXPECT_EQ(count_in_an_hour(Seconds(60)), 7);
 }
 
 TEST(BackupFolder, SevenAreKeptAndRestoresDisplaceNoneOfThem) {
@@ -49,13 +81,17 @@ TEST(BackupFolder, NodesCanShareAFolderWithOtherFiles) {
   Config config;
   config.backup_dir = scratch.value().path();
   config.node_name = "node-1";
-  const BackupFolder other(config);
+  const BackupFolder other(config, Id128{1});
   config.node_name = "node";
-  const BackupFolder own(config);
-  const std::vector<StoredBackup> backups = {{999'999, kFirstDay},
-                                             {1'000'000, kFirstDay - kOneDay}};
+  const BackupFolder own(config, Id128{1});
+  const BackupFolder other_role(config, Id128{2});
+  const std::vector<StoredBackup> backups = {
+      {.number = 999'999, .time = kFirstDay, .has_tag = false},
+      {1'000'000, kFirstDay - kOneDay},
+      {1'000'001, kFirstDay, true}};
   for (const std::string& path :
-       {own.PathOf(backups[0]), own.PathOf(backups[1]), other.PathOf({1, kFirstDay}),
+       {own.PathOf(backups[0]), own.PathOf(backups[1]), own.PathOf(backups[2]),
+        other_role.PathOf({3, kFirstDay}), other.PathOf({1, kFirstDay}),
         own.PathOf({2, kFirstDay}) + ".gpg", own.temporary_path(), config.backup_dir + "/n",
         config.backup_dir + "/node-.-"}) {
     std::ofstream(path) << "text";

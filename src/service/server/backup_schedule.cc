@@ -8,9 +8,6 @@
 #include "common/base/log.h"
 #include "common/base/periodic.h"
 #include "common/base/status_macros.h"
-#include "common/base/text_file.h"
-#include "common/process/child_process.h"
-#include "common/storage/replace_file.h"
 #include "service/core/limits.h"
 #include "service/engine/level_rise.h"
 #include "service/journal/layout.h"
@@ -19,8 +16,6 @@
 
 namespace holdfast::server {
 namespace {
-
-constexpr Duration kLongestRetry = Seconds(600);
 
 // Returns whether only the backup keeps the log from rising. An earlier one could be days old by
 // the time that the last node is upgraded.
@@ -38,20 +33,21 @@ bool IsRiseDue(const engine::RunnerStats& stats) {
 class BackupSchedule {
  public:
   BackupSchedule(const Config& config, storage::FileSystem& files, engine::Runner& runner,
-                 front::BackupSender& sender, UpgradeBackupProgress& upgrade)
+                 front::BackupSender& sender, UpgradeBackupProgress& upgrade, RestoreNeeds& needs)
       : config_(config),
         runner_(runner),
         sender_(sender),
         upgrade_(upgrade),
-        folder_(config),
+        needs_(needs),
         files_(files) {}
 
   void operator()(const std::stop_token& stop) {
     const Status done = TakeNextStep(stop);
-    retry_after_ = done.ok() ? Duration() : std::clamp(2 * retry_after_, Seconds(1), kLongestRetry);
+    retry_after_ = done.ok() ? Duration() : NextBackupRetry(config_, retry_after_);
     if (!done.ok() && !stop.stop_requested()) {
       log::Error("a scheduled backup has failed error=\"{}\"", done.error().message);
       upgrade_.has_failed = NeedsUpgradeBackup();
+      needs_.has_failed = HasUnsavedChange();
       WaitToRetry(stop);
     }
   }
@@ -61,9 +57,14 @@ class BackupSchedule {
     return upgrade_.state == engine::UpgradeBackup::kMissing && IsRiseDue(runner_.Stats());
   }
 
+  bool HasUnsavedChange() const {
+    const std::string saved = ReadBackupMarker(config_, journal::kBackupKnowsName);
+    return !saved.empty() && saved != ToHex(needs_.digest().value_or(Id128{}));
+  }
+
   // The wait ends early if the rise becomes due, or no longer waits for this node.
   void WaitToRetry(const std::stop_token& stop) {
-    const BootTime end = BootNow() + std::min(retry_after_, config_.backup_interval);
+    const BootTime end = BootNow() + retry_after_;
     while (BootNow() < end && upgrade_.has_failed == NeedsUpgradeBackup() &&
            SleepUnlessStopped(stop, std::min(Seconds(1), end - BootNow()))) {
     }
@@ -71,8 +72,7 @@ class BackupSchedule {
 
   // Gives a backup a second name, which the rotation does not delete. Some network volumes have no
   // hard links.
-  Status Keep(const StoredBackup& backup) const {
-    const std::string path = folder_.PathOf(backup);
+  static Status Keep(const std::string& path) {
     std::error_code error;
     std::filesystem::create_hard_link(path, path + ".kept", error);
     if (error && error != std::errc::file_exists) {
@@ -85,46 +85,60 @@ class BackupSchedule {
 
   Status TakeNextStep(const std::stop_token& stop) {
     const engine::RunnerStats stats = runner_.Stats();
-    const std::vector<StoredBackup> backups = folder_.List();
-    const StoredBackup newest = backups.empty() ? StoredBackup() : backups.back();
-    // A cluster's recovery starts a new log, and that of a single server deletes this file.
-    const bool is_new_log = Recall(journal::kBackedUpName) != ToHex(stats.log_id);
-    const bool serves =
-        stats.accepting_writes && (stats.member.has_value() || stats.engine.batches > 0);
     const bool precedes_rise = NeedsUpgradeBackup();
     upgrade_.has_failed = upgrade_.has_failed && precedes_rise;
-    if (serves && (precedes_rise || backups.empty() || is_new_log ||
-                   newest.Age(WallNow()) >= config_.backup_interval)) {
-      // A server that has lost its data starts empty, and must not displace the last good backup.
-      if (is_new_log && !backups.empty()) {
-        (void)Keep(newest);  // A new backup is worth more than keeping this one.
-      }
-      const StoredBackup backup{newest.number + 1, WallNow()};
-      HF_RETURN_IF_ERROR(Take(backup, stop));
-      if (precedes_rise) {
-        // It is the last one that the previous release can restore.
-        HF_RETURN_IF_ERROR(Keep(backup));
-        upgrade_.has_failed = false;
-        upgrade_.state = engine::UpgradeBackup::kTaken;
-      }
-      HF_RETURN_IF_ERROR(Remember(journal::kBackedUpName, ToHex(stats.log_id)));
-      HF_RETURN_IF_ERROR(DeleteSurplus());
+    // It is read before the backup begins, so the backup knows at least as much.
+    const std::optional<Id128> digest = needs_.digest();
+    if (!stats.accepting_writes || (!stats.member.has_value() && stats.engine.batches == 0) ||
+        !digest.has_value()) {
+      return {};
     }
-    return config_.backup_command.empty() ? Status() : CopyNewest(stop);
-  }
-
-  Status DeleteSurplus() {
-    std::vector<StoredBackup> backups = folder_.List();
-    backups.resize(CountSurplus(backups, config_.backup_keep, config_.backup_interval));
-    for (const StoredBackup& backup : backups) {
-      HF_RETURN_IF_ERROR(files_.Remove(folder_.PathOf(backup)));
+    const BackupFolder folder(config_, stats.log_id);
+    const std::vector<StoredBackup> backups = folder.List();
+    const auto regular =
+        std::ranges::find(backups.rbegin(), backups.rend(), false, &StoredBackup::follows_change);
+    // A cluster's recovery starts a new log, and that of a single server deletes this file.
+    const bool is_new_log =
+        ReadBackupMarker(config_, journal::kBackedUpName) != ToHex(stats.log_id);
+    const bool is_regular = precedes_rise || is_new_log || regular == backups.rend() ||
+                            regular->Age(WallNow()) >= config_.backup_interval;
+    const BootTime began = BootNow();
+    if (!is_regular && (ReadBackupMarker(config_, journal::kBackupKnowsName) == ToHex(*digest) ||
+                        !change_limit_.Allows(began))) {
+      return {};
+    }
+    // The operator may have restored the wrong backup, so the last one before that must stay.
+    if (is_new_log && !backups.empty()) {
+      (void)Keep(
+          folder.PathOf(backups.back()));  // A new backup is worth more than keeping this one.
+    }
+    const std::string path = folder.PathOf({backups.empty() ? 1 : backups.back().number + 1,
+                                            WallNow(), /*follows_change=*/!is_regular});
+    HF_RETURN_IF_ERROR(Take(folder.temporary_path(), path, stop));
+    needs_.has_failed = false;
+    if (precedes_rise) {
+      // It is the last one that the previous release can restore.
+      HF_RETURN_IF_ERROR(Keep(path));
+      upgrade_.has_failed = false;
+      upgrade_.state = engine::UpgradeBackup::kTaken;
+    }
+    if (is_regular) {
+      HF_RETURN_IF_ERROR(
+          WriteBackupMarker(files_, config_, journal::kBackedUpName, ToHex(stats.log_id)));
+    } else {
+      change_limit_.Record(began, BootNow());
+    }
+    HF_RETURN_IF_ERROR(
+        WriteBackupMarker(files_, config_, journal::kBackupKnowsName, ToHex(*digest)));
+    for (const StoredBackup& backup :
+         FindSurplus(folder.List(), config_.backup_keep, config_.backup_interval)) {
+      HF_RETURN_IF_ERROR(files_.Remove(folder.PathOf(backup)));
     }
     return {};
   }
 
   // The file gets its name only once it has been read back from the disk.
-  Status Take(const StoredBackup& backup, const std::stop_token& stop) {
-    const std::string temporary = folder_.temporary_path();
+  Status Take(const std::string& temporary, const std::string& path, const std::stop_token& stop) {
     const auto discard = [&] {
       return files_.Exists(temporary) ? files_.Remove(temporary) : Status();
     };
@@ -141,9 +155,8 @@ class BackupSchedule {
       HF_RETURN_IF_ERROR(discard());
       return read.error();
     }
-    HF_RETURN_IF_ERROR(files_.Rename(temporary, folder_.PathOf(backup)));
-    log::Info("a scheduled backup was taken file={} last_index={}", folder_.PathOf(backup),
-              read->last_index);
+    HF_RETURN_IF_ERROR(files_.Rename(temporary, path));
+    log::Info("a scheduled backup was taken file={} last_index={}", path, read->last_index);
     return files_.SyncDirectory(config_.backup_dir);
   }
 
@@ -176,56 +189,40 @@ class BackupSchedule {
     return UnavailableError("the server is stopping");
   }
 
-  Status CopyNewest(const std::stop_token& stop) {
-    const std::vector<StoredBackup> backups = folder_.List();
-    const std::string path = backups.empty() ? "" : folder_.PathOf(backups.back());
-    if (path.empty() || path == Recall(journal::kBackupCopiedName)) {
-      return {};
-    }
-    process::ChildProcess command({.name = "backup.command",
-                                   .environment = process::CurrentEnvironment(),
-                                   .restarts = false,
-                                   .stop_timeout = Seconds(1)});
-    command.KeepRunning({"/bin/sh", "-c", config_.backup_command, "sh", path});
-    const BootTime deadline = BootNow() + std::max(config_.backup_interval, Seconds(10));
-    while (command.state().exits == 0) {
-      if (BootNow() > deadline || !SleepUnlessStopped(stop, Millis(100))) {
-        return DeadlineExceededError("backup.command has not ended in time");
-      }
-    }
-    return command.state().has_succeeded
-               ? Remember(journal::kBackupCopiedName, path)
-               : UnavailableError("backup.command " + command.state().last_exit);
-  }
-
-  Status Remember(std::string_view name, const std::string& text) {
-    const std::string path = journal::PathIn(config_.data_dir, name);
-    return storage::ReplaceFile(files_, config_.data_dir, path, path + ".new",
-                                [&] { return Result<std::string>(text); });
-  }
-
-  std::string Recall(std::string_view name) const {
-    const Result<std::string> text = ReadTextFile(journal::PathIn(config_.data_dir, name));
-    return text.ok() ? *text : "";
-  }
-
   const Config& config_;
   engine::Runner& runner_;
   front::BackupSender& sender_;
   UpgradeBackupProgress& upgrade_;
-  BackupFolder folder_;
+  RestoreNeeds& needs_;
   storage::FileSystem& files_;
   Duration retry_after_{};
+  ChangeBackupLimit change_limit_;
 };
 
 }  // namespace
 
+void RestoreNeeds::OnState(const core::Machine& machine, bool follows) {
+  if (!follows || machine.now() < next_at_) {
+    return;
+  }
+  next_at_ = machine.now() + Millis(500);
+  const Id128 digest = machine.DigestRestoreNeeds();
+  const std::lock_guard lock(mutex_);
+  digest_ = digest;
+}
+
+std::optional<Id128> RestoreNeeds::digest() const {
+  const std::lock_guard lock(mutex_);
+  return digest_;
+}
+
 std::jthread StartBackupSchedule(const Config& config, storage::FileSystem& files,
                                  engine::Runner& runner, front::BackupSender& sender,
-                                 UpgradeBackupProgress& upgrade) {
+                                 UpgradeBackupProgress& upgrade, RestoreNeeds& needs) {
   return config.backup_dir.empty()
              ? std::jthread()
-             : RunPeriodically(Seconds(1), BackupSchedule(config, files, runner, sender, upgrade));
+             : RunPeriodically(Seconds(1),
+                               BackupSchedule(config, files, runner, sender, upgrade, needs));
 }
 
 }  // namespace holdfast::server

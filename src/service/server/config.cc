@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "common/auth/settings_file.h"
+#include "common/base/environment.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
 #include "common/base/value_text.h"
@@ -89,6 +90,11 @@ Status CheckAnonymousRights(const Config& config) {
 }
 
 Status CheckDiskSettings(const Config& config) {
+  if (config.first_token != "auto" && config.first_token != "clock" && config.first_token != "1") {
+    return InvalidArgument(
+        "first_token", "auto, clock or 1",
+        "first_token is \"" + config.first_token + "\", but must be auto, clock or 1");
+  }
   if (config.audit_file_bytes == 0 &&
       (config.audit_keep_bytes > 0 || config.audit_keep_for > Duration::zero())) {
     return InvalidArgument("audit_file_bytes", "a size such as 32MiB",
@@ -182,9 +188,6 @@ Status CheckNode(const Config& config) {
   return {};
 }
 
-constexpr const char* kBackupDirVariable = "HOLDFAST_BACKUP_DIR";
-constexpr const char* kDefaultsVariable = "HOLDFAST_DEFAULTS";
-
 // `cluster init` of release 0.4.0 wrote initial_feature_level into every machine's file, and the
 // chart set it. It has no effect, but refusing it would stop those nodes at their upgrade.
 Status SetValue(const settings::SettingsTable& table, const std::string& key,
@@ -242,6 +245,7 @@ Result<Config> ReadConfig(const std::string& path, const std::vector<std::string
   // NOLINTNEXTLINE(concurrency-mt-unsafe): the server never changes its environment
   if (const char* directory = std::getenv(kBackupDirVariable); directory != nullptr) {
     config.backup_dir = directory;
+    config.first_token = "clock";  // A packaged service stays one if its backups are turned off.
   }
   const settings::SettingsTable table = SettingsOf(config);
   HF_RETURN_IF_ERROR(ApplyDefaultsVariable(table));

@@ -35,6 +35,7 @@ struct Config {
   std::uint64_t audit_keep_bytes = 0;
   Duration audit_keep_for{};
   std::uint64_t disk_reserve_bytes = std::uint64_t{1} << 30U;
+  std::string first_token = "auto";
   std::string backup_dir;
   Duration backup_interval = Seconds(86'400);
   std::uint64_t backup_keep = 7;

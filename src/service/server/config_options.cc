@@ -110,6 +110,10 @@ void AddDiskSettings(SettingsTable& table, Config& config) {
   table.Bytes("disk_reserve_bytes", config.disk_reserve_bytes, 0, 1024 * kGiB,
               "The audit log and scheduled backups leave this much free, or half of a small disk, "
               "plus twice the size of the snapshots and of etcd's database.");
+  table.Text(
+      "first_token", config.first_token,
+      "Where the fencing tokens of a new log begin: \"clock\" for the microseconds since 2026, "
+      "which exceed those of a lost log, or \"1\". \"auto\" is the clock if backup.dir is set.");
   table.Text("backup.dir", config.backup_dir,
              "The directory for scheduled backups. If it is empty, none are taken. The environment "
              "variable HOLDFAST_BACKUP_DIR replaces the default.");

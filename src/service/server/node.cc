@@ -23,6 +23,7 @@
 #include "service/replication/etcd_endpoints.h"
 #include "service/replication/peers/leader_probe.h"
 #include "service/replication/peers/peer_link.h"
+#include "service/server/new_log.h"
 #include "service/server/region_runtime.h"
 
 namespace holdfast::server {
@@ -273,7 +274,7 @@ engine::ReplicatedOptions OptionsOf(const Config& config, const engine::EngineOp
     incarnation = incarnation << 8U | byte;
   }
   options.member.incarnation = incarnation;
-  options.on_state = std::bind_front(&AccessControl::OnState, &access);
+  options.member.check_new_log = std::bind_front(CheckNewLog, config);
   options.member.file_identities = [&access] {
     return access.for_main().directory().file_identities()->digest;
   };
@@ -358,6 +359,7 @@ Result<Node> StartNode(storage::FileSystem& files, rpc::Queue& queue, Clock& clo
   };
   engine::ReplicatedOptions options = OptionsOf(config, engine, hooks.access, hooks.telemetry);
   options.member.upgrade_backup = std::move(hooks.upgrade_backup);
+  options.on_state = std::move(hooks.on_state);
   options.check_leader = peers::CreateLeaderCheck(queue, clock, *tls);
   if (!config.global_etcd.empty()) {
     const Result<RegionSetup> region = LoadRegionSetup(config);

@@ -43,6 +43,7 @@ struct NodeHooks {
   AccessControl& access;
   const observe::Telemetry& telemetry;
   engine::UpgradeBackupSource upgrade_backup;
+  engine::StateListener on_state;
   peers::ReplyCompleter complete_reply;
 };
 

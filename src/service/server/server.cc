@@ -18,8 +18,10 @@
 #include "service/console/files.h"
 #include "service/front/resp/resp_front.h"
 #include "service/server/api_certificate.h"
+#include "service/server/backup_copier.h"
 #include "service/server/backup_schedule.h"
 #include "service/server/check_start.h"
+#include "service/server/new_log.h"
 #include "service/server/ttl_advice.h"
 
 // This is jemalloc's. It is null in a program that has another allocator, as under a sanitizer.
@@ -45,6 +47,7 @@ engine::RunnerOptions RunnerOptionsOf(const Config& config) {
   options.engine.batch_bytes_max = config.batch_bytes;
   options.engine.admission = {.renewals_max = config.queue_max, .others_max = config.queue_max};
   options.engine.failover_grace = config.failover_grace;
+  options.engine.first_token_from_clock = TakesFirstTokenFromClock(config);
   options.journal.segment_bytes = config.segment_bytes;
   options.tick = config.tick;
   options.snapshot_bytes = config.snapshot_bytes;
@@ -111,6 +114,7 @@ Status Server::Open() {
   if (Status reserved = net::ReserveDescriptors(DescriptorReserveOf(config_)); !reserved.ok()) {
     return reserved;
   }
+  HF_RETURN_IF_ERROR(config_.etcd_endpoints.empty() ? CheckNewLogOfServer(config_) : Status());
   HF_ASSIGN_OR_RETURN(access_, AccessControl::Open(config_));
   files_ = std::make_unique<storage::PosixFileSystem>();
   HF_RETURN_IF_ERROR(config_.audit_log.empty() ? Status() : OpenAuditLog());
@@ -126,7 +130,9 @@ Status Server::Open() {
   }
   (void)access_->Reload();  // This saves the tokens. Refresh repeats and reports a failure.
   CheckMachine();
-  backup_schedule_ = StartBackupSchedule(config_, *files_, *runner_, *backups_, upgrade_backup_);
+  backup_schedule_ =
+      StartBackupSchedule(config_, *files_, *runner_, *backups_, upgrade_backup_, restore_needs_);
+  backup_copier_ = StartBackupCopier(config_, *files_, *runner_);
   quota_.Start(*runner_);
   const Status gossips = config_.gossip_listen.empty() ? Status() : StartGossip();
   return gossips.ok() ? OpenFronts() : gossips;
@@ -142,7 +148,8 @@ Status Server::OpenAuditLog() {
                                    .renewals = config_.audit_renewals,
                                    .rotation = {config_.audit_file_bytes, config_.audit_keep_bytes,
                                                 config_.audit_keep_for},
-                                   .has_room = has_room}));
+                                   .has_room = has_room,
+                                   .spare_folder = config_.data_dir}));
   return {};
 }
 
@@ -160,7 +167,22 @@ void Server::CheckMachine() {
          "waits",
          "check the free space and permissions of backup.dir; the log has the error"});
   }
+  if (restore_needs_.has_failed) {
+    health.alarms.push_back(
+        {"BACKUP_OVERDUE",
+         "no backup knows the last change to identities or to the limits of leases, so a restore "
+         "would "
+         "undo it",
+         "check the free space and permissions of backup.dir; the log has the error"});
+  }
   telemetry_->SetMachineHealth(std::move(health));
+}
+
+void Server::OnState(const core::Machine& machine, bool follows) {
+  access_->OnState(machine, follows);
+  if (!config_.backup_dir.empty()) {
+    restore_needs_.OnState(machine, follows);
+  }
 }
 
 Status Server::StartGossip() {
@@ -208,7 +230,7 @@ Status Server::StartRunner() {
     options.journal.created = clock_.Wall();
     options.observers = observers;
     options.upgrade_backup = upgrade_backup;
-    options.on_state = std::bind_front(&AccessControl::OnState, access_.get());
+    options.on_state = std::bind_front(&Server::OnState, this);
     auto runner = engine::EmbeddedRunner::Start(*files_, clock_, options);
     if (!runner.ok()) {
       return runner.error();
@@ -221,7 +243,7 @@ Status Server::StartRunner() {
   }
   Result<Node> node =
       StartNode(*files_, queue_, clock_, config_, RunnerOptionsOf(config_).engine,
-                {*access_, *telemetry_, upgrade_backup,
+                {*access_, *telemetry_, upgrade_backup, std::bind_front(&Server::OnState, this),
                  [this](engine::Reply& reply) { api::CompleteForStandby(quota_, reply); }});
   if (!node.ok()) {
     return node.error();
@@ -233,6 +255,7 @@ Status Server::StartRunner() {
     runner_->AddObserver(*observer);
   }
   peers_ = std::move(node->peers);
+  revocations_ = std::make_unique<RevocationReporter>(*runner_);
   return {};
 }
 
@@ -352,6 +375,7 @@ void Server::Stop() {
   stopped_ = true;
   heartbeat_ = {};
   backup_schedule_ = {};
+  backup_copier_ = {};
   drain_monitor_.reset();
   // Side by side, so that each has all of the time.
   std::vector<std::thread> stops;
@@ -385,6 +409,9 @@ void Server::Refresh(bool reloads_identities) {
   };
   note(access_->Reload(reloads_identities || config_.reload_identities ? config_source_
                                                                        : ConfigSource()));
+  if (revocations_ != nullptr) {
+    revocations_->Report(access_->ListUnrecordedRevocations());
+  }
   note(RenewCertificate());
   note(front_->ReloadTls());
   note(resp_tls_ != nullptr ? resp_tls_->Reload() : Status());

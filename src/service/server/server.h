@@ -27,6 +27,7 @@
 #include "service/server/drain_monitor.h"
 #include "service/server/machine_monitor.h"
 #include "service/server/node.h"
+#include "service/server/revocation_reporter.h"
 
 namespace holdfast::server {
 
@@ -76,6 +77,7 @@ class Server {
   Status OpenAuditLog();
   Status RenewCertificate() const;
   void CheckMachine();
+  void OnState(const core::Machine& machine, bool follows);
 
   const Config config_;
   SystemClock clock_;
@@ -86,12 +88,15 @@ class Server {
   std::unique_ptr<observe::Telemetry> telemetry_;
   quota::CoordinatorThread quota_;
   UpgradeBackupProgress upgrade_backup_;
+  RestoreNeeds restore_needs_;
   rpc::Queue queue_;  // of the runner and its peers, so it goes after them
   std::unique_ptr<engine::Runner> runner_;
   std::unique_ptr<peers::PeerServer> peers_;    // null when embedded
   std::unique_ptr<gossip::Gossiper> gossiper_;  // null without gossip
   std::unique_ptr<front::BackupSender> backups_;
   std::jthread backup_schedule_;
+  std::jthread backup_copier_;
+  std::unique_ptr<RevocationReporter> revocations_;      // It is null on a single server.
   std::unique_ptr<tls::ServerSessionFactory> resp_tls_;  // It is null without resp_tls.
   std::unique_ptr<front::FrontHandle> resp_;             // null without one
   std::unique_ptr<http::HttpFront> front_;

@@ -115,12 +115,8 @@ Result<std::string> DataDirectory::KeepVolumeId(bool is_empty) const {
 }
 
 std::uint64_t DataDirectory::ReadLastToken() const {
-  if (!Exists(path_ / engine::kLogMemoryName)) {
-    return 0;
-  }
   storage::PosixFileSystem files;
-  const auto memory = engine::LogMemoryFile::Open(files, path_);
-  return memory.ok() ? (*memory)->loaded().token : 0;
+  return engine::ReadLogMemory(files, path_).token;
 }
 
 Status DataDirectory::RemovePartialDatabases() const {

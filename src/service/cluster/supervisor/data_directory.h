@@ -49,7 +49,6 @@ class DataDirectory {
   // Returns the random ID of an empty disk, which lasts until that is used or wiped. For any other
   // disk, it deletes the ID and returns an empty string.
   Result<std::string> KeepVolumeId(bool is_empty) const;
-  // The node must not be running.
   std::uint64_t ReadLastToken() const;
   // Deletes what etcd was receiving from its leader when it was killed, which it never does itself.
   Status RemovePartialDatabases() const;

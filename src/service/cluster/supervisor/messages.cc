@@ -134,6 +134,9 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_needs_restart(report.needs_restart);
   message.set_awaits_tier(report.awaits_tier);
   message.set_volume(report.volume);
+  message.set_log_id(ToHex(report.log_id));
+  message.set_last_token(report.last_token);
+  message.set_has_backups(report.has_backups);
   message.set_stopping(static_cast<std::uint32_t>(report.stopping));
   message.mutable_warnings()->Assign(report.warnings.begin(), report.warnings.end());
 }
@@ -173,6 +176,9 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.needs_restart = message.needs_restart();
   report.awaits_tier = message.awaits_tier();
   report.volume = message.volume();
+  report.log_id = ParseId(message.log_id()).value_or(Id128{});
+  report.last_token = message.last_token();
+  report.has_backups = message.has_backups();
   report.stopping = static_cast<Stopping>(
       std::min(message.stopping(), static_cast<std::uint32_t>(Stopping::kLeaving)));
   report.warnings.assign(message.warnings().begin(), message.warnings().end());

@@ -17,6 +17,8 @@
 #include "common/storage/posix_file_system.h"
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/preflight.h"
+#include "service/replication/saved_state.h"
+#include "service/server/backup_folder.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -240,7 +242,7 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
   local.has_node_data = contents.has_node_data;
   local.damage = read.ok() ? DescribeNodeDamage(contents, node_.state()) : read.error().message;
   local.node_runs = node_.is_wanted();
-  local.last_token = local.node_runs ? 0 : directory_.ReadLastToken();
+  local.last_token = directory_.ReadLastToken();
   if (setup_.config.cluster_follow_nodes) {
     HF_ASSIGN_OR_RETURN(volume_, directory_.KeepVolumeId(IsEmpty(local)));
   }
@@ -487,6 +489,10 @@ Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen
   Report report = initial_;
   report.membership = local.membership;
   report.is_empty = IsEmpty(local);
+  report.has_backups = report.is_empty && !server::FindAnyBackup(setup_.config).empty();
+  report.last_token = local.last_token;
+  storage::PosixFileSystem files;
+  report.log_id = engine::ReadLogIdOfNode(files, directory_.path());
   report.volume = volume_;
   report.configured = configured_;
   report.member = local.member;
@@ -497,7 +503,7 @@ Report Reconciler::CreateReport(const LocalFacts& local, const Observation& seen
   report.node_is_ready = node_.state().is_ready;
   report.awaits_tier = report.node_is_ready && node_.state().awaits_tier;
   report.node_is_outdated = local.node_runs && node_machines_ != local.membership.machines;
-  const Result<std::uint64_t> free = storage::PosixFileSystem().FreeSpace(directory_.path());
+  const Result<std::uint64_t> free = files.FreeSpace(directory_.path());
   report.free_bytes = free.ok() ? *free : 0;
   report.certificates_expire = EarliestExpiry(setup_.config);
   report.problem = problem_;

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/auth/token_memory.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
@@ -116,7 +117,7 @@ Result<FileDescriptor> WaitForLock(const DataDirectory& directory, DataDirectory
 // What the command is about to do, and what this machine has for it.
 struct Request {
   bool migrates = false;
-  bool needs_own_data = false;
+  bool restores = false;
   DataDirectory::Contents contents;
 };
 
@@ -133,30 +134,40 @@ std::string FindObjection(const Request& request, const Contact& contact) {
            " still belongs to a cluster with a quorum, which a lost machine rejoins by itself; to "
            "replace that cluster, stop the other machines first";
   }
-  if (report.has_value() && report->membership.phase == Phase::kVoter && request.needs_own_data &&
-      !request.contents.has_member_data && !request.contents.has_node_data) {
+  if (report.has_value() && report->membership.phase == Phase::kVoter && !request.migrates &&
+      !request.restores && !request.contents.has_member_data && !request.contents.has_node_data) {
     return "this machine has no data, but " + contact.machine.name + " has; run the command there";
   }
   return {};
 }
 
-// Returns the highest generation and the highest floor of all earlier recoveries.
+// Returns the highest generation of all earlier recoveries, and the highest floor or token that any
+// machine knows.
 Result<ClusterId> CheckOthers(const MachineSetup& setup, const Membership& own,
-                              const Request& request) {
+                              const Request& request, const ClusterRecoveryOptions& options) {
   Channels channels(setup.node_files());
   Machines known = own.machines;
   known.insert(known.end(), setup.configured.begin(), setup.configured.end());
   ClusterId highest = own.cluster;
   for (const Contact& contact : ControlClient(channels).Survey(known, Seconds(3)).contacts) {
     if (contact.machine == setup.self()) {
+      // A cluster of one machine has no other that could object.
+      if (request.restores && contact.report.has_value() && contact.report->has_quorum &&
+          contact.report->node_is_ready) {
+        return BusyError(
+            "this machine serves a cluster with a quorum, which a restore would replace; to do "
+            "that, stop all machines first");
+      }
       continue;
     }
     if (std::string objection = FindObjection(request, contact); !objection.empty()) {
       return BusyError(std::move(objection));
     }
-    const ClusterId other = contact.report.value_or(Report()).membership.cluster;
+    const Report report = contact.report.value_or(Report());
+    HF_RETURN_IF_ERROR(CheckSameService(options, report.log_id, contact.machine.name));
+    const ClusterId& other = report.membership.cluster;
     highest.generation = std::max(highest.generation, other.generation);
-    highest.token_floor = std::max(highest.token_floor, other.token_floor);
+    highest.token_floor = std::max({highest.token_floor, other.token_floor, report.last_token});
   }
   return highest;
 }
@@ -236,13 +247,15 @@ Result<ClusterRecoveryReport> SalvageLog(const MachineSetup& setup, const DataDi
 Result<ClusterRecoveryReport> Prepare(const MachineSetup& setup, const DataDirectory& directory,
                                       ClusterRecoveryOptions options, Membership record) {
   const DataDirectory prepared(options.directory);
+  options.reported_token = std::max(options.reported_token, directory.ReadLastToken());
+  options.is_one_member = true;
   ClusterRecoveryReport salvaged;
   if (options.source == nullptr) {
     HF_RETURN_IF_ERROR(directory.CopyNodeData(prepared.path()));
     HF_ASSIGN_OR_RETURN(salvaged, SalvageLog(setup, directory, options));
   }
-  options.token_floor =
-      std::max({options.token_floor, salvaged.token_floor, directory.ReadLastToken()});
+  // The salvage has had to pass the same checks, so its floor is as good as the operator's.
+  options.token_floor = std::max(options.token_floor, salvaged.token_floor);
   // A migration that is repeated must arrive at the same cluster ID.
   const bool migrates = options.source != nullptr && options.source->current;
   PrivateEtcd etcd(setup, directory.staging_path());
@@ -259,6 +272,29 @@ Result<ClusterRecoveryReport> Prepare(const MachineSetup& setup, const DataDirec
   return report;
 }
 
+// The machine's folder may be an old copy, with tokens that were deleted later. The other machines
+// take this memory over when they join.
+Status KeepFileRevocations(const DataDirectory& directory, const ClusterRecoveryReport& report) {
+  if (!report.decision.has_value() || report.decision->known.revoked_file_tokens.empty()) {
+    return {};
+  }
+  const Path path = directory.path() / auth::TokenMemory::kFileName;
+  Result<auth::TokenMemory> stored = auth::TokenMemory::Parse(ReadOrEmpty(path));
+  auth::TokenMemory memory = stored.ok() ? std::move(*stored) : auth::TokenMemory();
+  memory.Revoke(report.decision->known.revoked_file_tokens);
+  return WritePrivateFile(path, memory.Format());
+}
+
+Result<ClusterRecoveryReport> PreviewRestore(const DataDirectory& directory,
+                                             ClusterRecoveryOptions options) {
+  options.reported_token = std::max(options.reported_token, directory.ReadLastToken());
+  const core::Machine& machine = *options.source->machine;
+  ClusterRecoveryReport report;
+  HF_ASSIGN_OR_RETURN(report.decision,
+                      core::DecideRecovery(machine, CreateRequest(options, machine), WallNow()));
+  return report;
+}
+
 // The caller holds the data lock.
 Result<ClusterRecoveryReport> Replace(const MachineSetup& setup, const DataDirectory& directory,
                                       ClusterRecoveryOptions options, const Membership& record) {
@@ -267,7 +303,10 @@ Result<ClusterRecoveryReport> Replace(const MachineSetup& setup, const DataDirec
   const DataDirectory prepared(directory.staging_path() / "new");
   options.directory = prepared.path();
   Result<ClusterRecoveryReport> report = Prepare(setup, directory, std::move(options), record);
-  const Status done = report.ok() ? directory.CommitRecovery(prepared) : Status();
+  Status done = report.ok() ? KeepFileRevocations(directory, *report) : Status();
+  if (report.ok() && done.ok()) {
+    done = directory.CommitRecovery(prepared);
+  }
   static_cast<void>(RemoveAll(directory.staging_path()));  // Otherwise the next start does it.
   if (!report.ok()) {
     Error error = report.error();
@@ -286,11 +325,6 @@ Result<ClusterRecoveryReport> Replace(const MachineSetup& setup, const DataDirec
 Result<ClusterRecoveryReport> RecoverMachine(server::Config config,
                                              ClusterRecoveryOptions options) {
   const bool migrates = options.source != nullptr && options.source->current;
-  if (!migrates && options.token_floor == 0) {
-    return InvalidArgument("--token-floor", "at least the highest token that any client has seen",
-                           "--token-floor is required, because the other machines may have granted "
-                           "tokens that this one has not seen");
-  }
   HF_ASSIGN_OR_RETURN(const Path path, ChooseDirectory(config, options.directory));
   config.data_dir = path.string();
   HF_ASSIGN_OR_RETURN(const MachineSetup setup, PrepareMachine(config));
@@ -308,10 +342,15 @@ Result<ClusterRecoveryReport> RecoverMachine(server::Config config,
   }
   Membership record = stored.value_or(Membership{config.node_name, {}, {}, 0, setup.configured});
   record.name = config.node_name;
-  HF_ASSIGN_OR_RETURN(const ClusterId earlier,
-                      CheckOthers(setup, record, {migrates, options.source == nullptr, contents}));
+  HF_ASSIGN_OR_RETURN(
+      const ClusterId earlier,
+      CheckOthers(setup, record, {migrates, options.source != nullptr && !migrates, contents},
+                  options));
   record.machines = ChooseRecoveredMachines(setup.self(), record.machines, setup.configured);
-  options.token_floor = std::max(options.token_floor, earlier.token_floor);
+  options.reported_token = std::max(options.reported_token, earlier.token_floor);
+  if (options.is_dry_run) {
+    return PreviewRestore(directory, std::move(options));
+  }
   // The time also orders recoveries that know nothing of each other.
   record.cluster.generation = std::max(
       earlier.generation + 1, static_cast<std::uint64_t>(ToMillis(WallNow().time_since_epoch())));

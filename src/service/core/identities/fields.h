@@ -7,7 +7,7 @@
 namespace holdfast::core {
 
 constexpr bool EnumInRange(IdentityAction action) {
-  return action <= IdentityAction::kRevokeToken;
+  return action <= IdentityAction::kRecordFileRevocation;
 }
 constexpr bool EnumInRange(IdentityResult result) {
   return result <= IdentityResult::kTooManyIdentities;
@@ -42,6 +42,9 @@ template <typename A>
 void Archive(A& a, ChangeIdentity& c) {
   a(c.action, c.name, c.rights, c.tokens, c.token_id, c.imported_from, c.reason);
 }
+// The level has added an action, but no field.
+template <typename A>
+void ArchiveAdded(A& /*a*/, ChangeIdentity& /*c*/, std::uint32_t /*level*/) {}
 template <typename S>
 void Show(S& s, const ChangeIdentity& c) {
   s("identity", c.name);

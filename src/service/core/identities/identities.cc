@@ -27,6 +27,9 @@ bool HasToken(const IdentityRecord& record, const auth::TokenHash& hash) {
 
 IdentityChanged Identities::Run(Context& context, const Origin& /*from*/,
                                 const ChangeIdentity& command) {
+  if (command.action == IdentityAction::kRecordFileRevocation) {
+    return {RecordFileRevocation(command)};
+  }
   const auto found = by_name_.find(command.name);
   const bool is_known = found != by_name_.end();
   const IdentityRecord before =
@@ -62,6 +65,14 @@ IdentityChanged Identities::Run(Context& context, const Origin& /*from*/,
   return {IdentityResult::kChanged, std::move(after)};
 }
 
+IdentityResult Identities::RecordFileRevocation(const ChangeIdentity& command) {
+  bool is_new = false;
+  for (const auth::TokenHash& token : command.tokens) {
+    is_new = revoked_in_files_.Add(token) || is_new;
+  }
+  return is_new ? IdentityResult::kChanged : IdentityResult::kUnchanged;
+}
+
 IdentityResult Identities::Edit(const ChangeIdentity& command, WallTime now,
                                 IdentityRecord& record) const {
   switch (command.action) {
@@ -83,6 +94,7 @@ IdentityResult Identities::Edit(const ChangeIdentity& command, WallTime now,
       record.tokens.clear();
       return IdentityResult::kChanged;
     case IdentityAction::kRevokeToken:
+    case IdentityAction::kRecordFileRevocation:
       break;
   }
   const std::size_t revoked = std::erase_if(record.tokens, [&](const IdentityToken& token) {
@@ -98,7 +110,7 @@ IdentityResult Identities::AddTokens(const ChangeIdentity& command, WallTime now
     if (HasToken(record, token)) {
       continue;
     }
-    if (revoked_tokens_.contains(token)) {
+    if (revoked_.set.contains(token)) {
       return IdentityResult::kTokenRevoked;
     }
     if (valid_tokens_.contains(token)) {
@@ -113,8 +125,8 @@ IdentityResult Identities::AddTokens(const ChangeIdentity& command, WallTime now
 bool Identities::HasRevoked(const std::string& token_id) const {
   auth::TokenHash lowest{};
   DecodeHex(token_id, std::span(lowest).first(auth::kTokenIdDigits / 2));
-  const auto found = revoked_tokens_.lower_bound(lowest);
-  return found != revoked_tokens_.end() && auth::TokenIdOf(*found) == token_id;
+  const auto found = revoked_.set.lower_bound(lowest);
+  return found != revoked_.set.end() && auth::TokenIdOf(*found) == token_id;
 }
 
 void Identities::Store(IdentityRecord record, std::uint64_t revision) {
@@ -123,7 +135,7 @@ void Identities::Store(IdentityRecord record, std::uint64_t revision) {
   for (const IdentityToken& token : entry.record.tokens) {
     if (!HasToken(record, token.hash)) {
       valid_tokens_.erase(token.hash);
-      RememberRevoked(token.hash);
+      revoked_.Add(token.hash);
     }
   }
   for (const IdentityToken& token : record.tokens) {
@@ -137,12 +149,23 @@ void Identities::Store(IdentityRecord record, std::uint64_t revision) {
   by_revision_.emplace(revision, &entry.record);
 }
 
-void Identities::RememberRevoked(const auth::TokenHash& token) {
-  revoked_tokens_.insert(token);
-  revocation_order_.push_back(token);
-  if (revocation_order_.size() > kRevokedTokensKept || Planted(Bug::kRevocationForgotten)) {
-    revoked_tokens_.erase(revocation_order_.front());
-    revocation_order_.pop_front();
+bool Identities::RecentTokens::Add(const auth::TokenHash& token) {
+  if (!set.insert(token).second) {
+    return false;
+  }
+  order.push_back(token);
+  if (order.size() > capacity || Planted(Bug::kRevocationForgotten)) {
+    set.erase(order.front());
+    order.pop_front();
+  }
+  return true;
+}
+
+void Identities::RecentTokens::Load(ArchiveReader& reader) {
+  std::vector<auth::TokenHash> tokens;
+  reader(tokens);
+  for (const auth::TokenHash& token : tokens) {
+    Add(token);
   }
 }
 
@@ -175,7 +198,7 @@ void Identities::Save(Saver& saver) const {
   for (const auto& [revision, record] : by_revision_) {
     saver(revision, *record);
   }
-  saver(std::vector(revocation_order_.begin(), revocation_order_.end()));
+  saver(revoked_.InOrder());
 }
 
 void Identities::Load(ArchiveReader& reader, Timers& /*timers*/) {
@@ -191,11 +214,15 @@ void Identities::Load(ArchiveReader& reader, Timers& /*timers*/) {
     revision_ = revision;
     Store(std::move(record), revision);
   }
-  std::vector<auth::TokenHash> revoked;
-  reader(revoked);
-  for (const auth::TokenHash& token : revoked) {
-    RememberRevoked(token);
-  }
+  revoked_.Load(reader);
+}
+
+void Identities::SaveFileRevocations(Saver& saver) const {
+  saver(revoked_in_files_.InOrder());
+}
+
+void Identities::LoadFileRevocations(ArchiveReader& reader) {
+  revoked_in_files_.Load(reader);
 }
 
 std::string Identities::FindInconsistency(const Timers& /*timers*/,
@@ -206,7 +233,7 @@ std::string Identities::FindInconsistency(const Timers& /*timers*/,
     identities += entry.record.removed ? 0U : 1U;
     tokens += entry.record.tokens.size();
     for (const IdentityToken& token : entry.record.tokens) {
-      if (entry.record.removed || revoked_tokens_.contains(token.hash)) {
+      if (entry.record.removed || revoked_.set.contains(token.hash)) {
         return "an identity has a revoked token";
       }
     }

@@ -27,13 +27,27 @@ class Identities final : public Part {
   // Returns the identities that have changed after this revision, including removed ones.
   std::vector<IdentityRecord> ChangedSince(std::uint64_t revision) const;
 
+  // These return the oldest first.
+  std::vector<auth::TokenHash> revoked_tokens() const { return revoked_.InOrder(); }
+  std::vector<auth::TokenHash> revoked_file_tokens() const { return revoked_in_files_.InOrder(); }
+  bool HasRevokedFileToken(const auth::TokenHash& token) const {
+    return revoked_in_files_.set.contains(token);
+  }
+  // It changes whenever a file's token is added, and is zero before the first.
+  auth::TokenHash last_revoked_file_token() const {
+    return revoked_in_files_.order.empty() ? auth::TokenHash{} : revoked_in_files_.order.back();
+  }
+
   // The identities of a backup are kept, or else a restore would lock every application out. The
-  // commands that restore and recover list them, because later revocations are lost.
+  // restore then repeats the changes that newer backups have (recovery/state_facts.h).
   void AddPromises(Promises& /*promises*/) const override {}
   void OnRecovery(Context& /*context*/) override {}
 
   void Save(Saver& saver) const override;
   void Load(ArchiveReader& reader, Timers& timers) override;
+  // The section of the snapshot that exists from kRevokedFileTokensLevel on.
+  void SaveFileRevocations(Saver& saver) const;
+  void LoadFileRevocations(ArchiveReader& reader);
   std::string FindInconsistency(const Timers& timers, const EpochFloors& floors) const override;
 
  private:
@@ -42,6 +56,19 @@ class Identities final : public Part {
     std::uint64_t revision = 0;  // That of its last change.
   };
 
+  // A set of tokens that forgets the oldest beyond its capacity.
+  struct RecentTokens {
+    std::size_t capacity = 0;
+    std::set<auth::TokenHash> set = {};
+    std::deque<auth::TokenHash> order = {};
+
+    // Returns false if the set has the token already.
+    bool Add(const auth::TokenHash& token);
+    std::vector<auth::TokenHash> InOrder() const { return {order.begin(), order.end()}; }
+    void Load(ArchiveReader& reader);
+  };
+
+  IdentityResult RecordFileRevocation(const ChangeIdentity& command);
   // These edit a copy of a record. They return kChanged unless the command is refused.
   IdentityResult Edit(const ChangeIdentity& command, WallTime now, IdentityRecord& record) const;
   IdentityResult AddTokens(const ChangeIdentity& command, WallTime now,
@@ -49,13 +76,14 @@ class Identities final : public Part {
   bool HasRevoked(const std::string& token_id) const;
   // Replaces the record of that name, and revokes the tokens that it no longer has.
   void Store(IdentityRecord record, std::uint64_t revision);
-  void RememberRevoked(const auth::TokenHash& token);
 
   std::map<std::string, Entry> by_name_;
   std::map<std::uint64_t, const IdentityRecord*> by_revision_;
   std::set<auth::TokenHash> valid_tokens_;
-  std::set<auth::TokenHash> revoked_tokens_;
-  std::deque<auth::TokenHash> revocation_order_;
+  RecentTokens revoked_{kRevokedTokensKept};
+  // Only a restore reads these. An identity in the log may have one, if it was imported from a
+  // file.
+  RecentTokens revoked_in_files_{kRevokedFileTokensKept};
   std::size_t count_ = 0;  // The identities that are not removed.
   std::uint64_t revision_ = 0;
 };

@@ -49,10 +49,21 @@ Status CheckRightsPatch(const RightsPatch& rights) {
 }  // namespace
 
 const char* ChangeIdentity::Name() const {
-  static constexpr std::array kNames{"add_identity", "add_identity",    "import_identity",
-                                     "set_identity", "remove_identity", "add_token",
-                                     "revoke_token"};
+  static constexpr std::array kNames{"add_identity", "add_identity",     "import_identity",
+                                     "set_identity", "remove_identity",  "add_token",
+                                     "revoke_token", "revoke_file_token"};
   return kNames[static_cast<std::size_t>(action)];
+}
+
+std::vector<ChangeIdentity> RecordFileRevocations(const std::vector<auth::TokenHash>& tokens) {
+  std::vector<ChangeIdentity> commands;
+  for (const auth::TokenHash& token : tokens) {
+    if (commands.empty() || commands.back().tokens.size() == kTokensPerIdentityMax) {
+      commands.push_back({.action = IdentityAction::kRecordFileRevocation, .name = {}});
+    }
+    commands.back().tokens.push_back(token);
+  }
+  return commands;
 }
 
 const char* IdentityResultName(IdentityResult result) {
@@ -103,7 +114,9 @@ std::string DescribeChange(const ChangeIdentity& command) {
 }
 
 Status Check(const ChangeIdentity& command) {
-  if (!auth::IsIdentityName(command.name)) {
+  if (command.action == IdentityAction::kRecordFileRevocation
+          ? !command.name.empty()
+          : !auth::IsIdentityName(command.name)) {
     return InvalidArgument("name", auth::kIdentityNameRule, "the identity's name is not valid");
   }
   const bool revokes = command.action == IdentityAction::kRevokeToken;

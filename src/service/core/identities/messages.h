@@ -23,7 +23,13 @@ inline constexpr std::size_t kIdentityNamesMax = 100'000;
 inline constexpr std::size_t kTokensPerIdentityMax = 16;
 // An older revoked token is still refused, but an administrator can add it again.
 inline constexpr std::size_t kRevokedTokensKept = 100'000;
+inline constexpr std::size_t kRevokedFileTokensKept = 10'000;
+inline constexpr std::uint32_t kRevokedFileTokensLevel = 8;
 inline constexpr std::uint32_t kIdentityPageMax = 200;
+
+constexpr bool StoresFileRevocations(std::uint32_t level) {
+  return level >= kRevokedFileTokensLevel;
+}
 
 // auth::Caller explains the fields.
 struct IdentityRights {
@@ -71,7 +77,10 @@ enum class IdentityAction : std::uint8_t {
   kSet,
   kRemove,
   kAddToken,
-  kRevokeToken
+  kRevokeToken,
+  // A node reports tokens that were deleted from its token files, so that backups know them. The
+  // command has no name, and changes no identity.
+  kRecordFileRevocation
 };
 
 // A nearly full etcd still takes this command, so that a token can always be revoked.
@@ -90,6 +99,9 @@ struct ChangeIdentity {
 
   bool MayCreate() const { return action <= IdentityAction::kImport; }
   const char* Name() const;
+  std::uint32_t AddedFieldsLevel() const {
+    return action == IdentityAction::kRecordFileRevocation ? kRevokedFileTokensLevel : 0;
+  }
   static const std::string* Subject() { return nullptr; }
   static const std::string* Scope() { return nullptr; }
 };
@@ -132,6 +144,9 @@ struct IdentitiesView {
   std::vector<IdentityRecord> identities;
   std::string next;  // The name with which the next page begins, or empty.
 };
+
+// Returns as many commands with the action kRecordFileRevocation as these tokens need.
+std::vector<ChangeIdentity> RecordFileRevocations(const std::vector<auth::TokenHash>& tokens);
 
 const char* IdentityResultName(IdentityResult result);
 Error AdminWithAllowError();

@@ -184,7 +184,11 @@ KeyNamesView Keys::Answer(const Look& look, const ScanKeys& query) const {
 }
 
 void Keys::AddPromises(Promises& promises) const {
-  promises.AddRedisExpiry(std::max(longest_ttls_[0], longest_ttls_[1]));
+  // Only RecordTtl sets these, so they tell whether there has ever been a Redis lock.
+  if (const Duration longest = std::max(longest_ttls_[0], longest_ttls_[1]);
+      longest > Duration{} || period_began_ > Timestamp{}) {
+    promises.AddRedisLocks(longest);
+  }
   for (const auto& [name, id] : namespaces_.by_name()) {
     if (namespaces_.At(id).policy.redis_endless_locks) {
       promises.AddTtl(id, kKeyTtlEndless);

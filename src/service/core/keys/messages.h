@@ -18,6 +18,12 @@
 
 namespace holdfast::core {
 
+// Each database that SELECT can choose is a namespace.
+inline constexpr std::int64_t kRedisDatabases = 16;
+inline std::string NamespaceOfDatabase(std::int64_t database) {
+  return database == 0 ? "default" : "redis-" + std::to_string(database);
+}
+
 inline constexpr std::size_t kKeysAtOnceMax = 100;
 inline constexpr std::size_t kKeyValueBytesMax = 2048;
 inline constexpr Duration kKeyTtlMin = Millis(100);

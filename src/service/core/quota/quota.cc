@@ -64,17 +64,25 @@ bool Quota::IsBlocked(const Context& context, NamespaceId id) const {
   return recovery_.Left(namespaces_.At(id).name, context.now).quota > Duration{};
 }
 
-void Quota::AddPromises(Promises& promises) const {
+void Quota::AddPromise(const Pool& pool, Duration lease_duration, Promises& promises) {
+  const bool has_reserve = pool.spec.reserve > 0 || pool.counted.reserve > 0;
+  promises.AddQuota(pool.name_space, CountedFor(std::max(lease_duration, kLengthWithoutPools) +
+                                                (has_reserve ? kReserveTime : Duration{})));
+}
+
+void Quota::AddPromisesOfSpecs(Promises& promises) const {
   for (const auto& [key, slot] : pool_by_name_) {
-    const Pool& pool = pools_[slot];
-    Duration lease_duration = std::max(pool.spec.lease, kLengthWithoutPools);
-    for (const Lease& lease : pool.leases) {
-      // The pool may have had a longer lease duration before.
-      lease_duration = std::max(lease_duration, agents_[lease.agent].lease_duration);
+    AddPromise(pools_[slot], pools_[slot].spec.lease, promises);
+  }
+}
+
+void Quota::AddPromises(Promises& promises) const {
+  AddPromisesOfSpecs(promises);
+  // A pool may have had a longer lease duration before.
+  for (const auto& [key, slot] : pool_by_name_) {
+    for (const Lease& lease : pools_[slot].leases) {
+      AddPromise(pools_[slot], agents_[lease.agent].lease_duration, promises);
     }
-    const bool has_reserve = pool.spec.reserve > 0 || pool.counted.reserve > 0;
-    promises.AddQuota(pool.name_space,
-                      CountedFor(lease_duration + (has_reserve ? kReserveTime : Duration{})));
   }
 }
 

@@ -70,6 +70,8 @@ class Quota final : public Part {
 
   void OnEpochStart(Context& context) override;
   void AddPromises(Promises& promises) const override;
+  // Adds only what the pools allow now, without looking at their leases.
+  void AddPromisesOfSpecs(Promises& promises) const;
   // Empties the pots and makes every agent restart with leases of size 0, since an agent may hold
   // other sizes than the restored state knows. Its old leases stay counted until its last renewal
   // expires.
@@ -162,6 +164,7 @@ class Quota final : public Part {
   Slot FindPool(NamespaceId id, const std::string& name) const;
   Status CheckOwner(NamespaceId id, const std::string& principal, const std::string& agent) const;
   // Returns whether a recent recovery forbids leases in this namespace to grow.
+  static void AddPromise(const Pool& pool, Duration lease_duration, Promises& promises);
   bool IsBlocked(const Context& context, NamespaceId id) const;
   Slot FindAgent(NamespaceId id, const std::string& name) const;
   Lease* FindLease(Pool& pool, Slot agent) const;

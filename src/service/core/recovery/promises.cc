@@ -1,17 +1,37 @@
 #include "service/core/recovery/promises.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
 
-#include "common/base/check.h"
 #include "service/core/keys/messages.h"
+#include "service/core/limits.h"
 #include "service/core/quota/limits.h"
 
 namespace holdfast::core {
 namespace {
 
-// The namespaces of Redis databases, which SELECT chooses from.
-bool HoldsRedisLocks(std::string_view name) {
-  return name == "default" || name.starts_with("redis-");
+using BlocksByName = std::map<std::string, BlockTimes>;
+
+BlocksByName IndexBlocks(const BeginRecovery& plan) {
+  BlocksByName blocks;
+  for (const NamespaceBlock& block : plan.namespaces) {
+    blocks.emplace(block.name, block.times);
+  }
+  return blocks;
+}
+
+BlockTimes Longer(const BlockTimes& a, const BlockTimes& b) {
+  return {std::max(a.locks, b.locks), std::max(a.quota, b.quota)};
+}
+
+// A command lists a limited number of names. Any further ones lengthen the block of all others.
+void AddBlock(BeginRecovery& plan, const std::string& name, const BlockTimes& times) {
+  if (plan.namespaces.size() < kNamespacesMax) {
+    plan.namespaces.push_back({name, times});
+  } else {
+    plan.others = Longer(plan.others, times);
+  }
 }
 
 Duration AllowedRedisExpiry(const Policy& policy) {
@@ -21,21 +41,33 @@ Duration AllowedRedisExpiry(const Policy& policy) {
 
 }  // namespace
 
-std::vector<ShortBlock> FindShortBlocks(
-    const std::function<BeginRecovery(const RecoverySettings&)>& plan, RecoverySettings settings) {
-  settings.failover_grace = {};
-  const BeginRecovery chosen = plan(settings);
-  settings.block_for_policy = true;
-  const BeginRecovery full = plan(settings);
-  HF_CHECK(chosen.namespaces.size() == full.namespaces.size(), "both plans are of one state");
+std::vector<ShortBlock> FindShortBlocks(const BeginRecovery& chosen, const BeginRecovery& allowed) {
+  const BlocksByName listed = IndexBlocks(chosen);
   std::vector<ShortBlock> blocks;
-  for (std::size_t i = 0; i < full.namespaces.size(); ++i) {
-    blocks.push_back({full.namespaces[i].name, chosen.namespaces[i].times.locks,
-                      full.namespaces[i].times.locks});
+  ShortBlock others{{}, chosen.others.locks, allowed.others.locks};
+  for (const auto& [name, times] : allowed.namespaces) {
+    if (const auto found = listed.find(name); found != listed.end()) {
+      blocks.push_back({name, found->second.locks, times.locks});
+    } else {
+      others.allowed = std::max(others.allowed, times.locks);
+    }
   }
-  blocks.push_back({{}, chosen.others.locks, full.others.locks});
+  blocks.push_back(others);
   std::erase_if(blocks, [](const ShortBlock& block) { return block.covered >= block.allowed; });
   return blocks;
+}
+
+BeginRecovery LongerBlocks(const BeginRecovery& first, const BeginRecovery& second) {
+  BeginRecovery plan{first.token_floor, {}, Longer(first.others, second.others)};
+  BlocksByName of_second = IndexBlocks(second);
+  for (const auto& [name, times] : first.namespaces) {
+    const auto listed = of_second.extract(name);
+    AddBlock(plan, name, Longer(times, listed.empty() ? second.others : listed.mapped()));
+  }
+  for (const auto& [name, times] : of_second) {
+    AddBlock(plan, name, Longer(times, first.others));
+  }
+  return plan;
 }
 
 void Promises::AddNamespace(NamespaceId id, const std::string& name, const Policy& policy) {
@@ -53,8 +85,9 @@ void Promises::AddTtl(NamespaceId id, Duration ttl) {
   }
 }
 
-void Promises::AddRedisExpiry(Duration expiry) {
-  redis_expiry_ = std::max(redis_expiry_, expiry);
+void Promises::AddRedisLocks(Duration longest_expiry) {
+  has_redis_locks_ = true;
+  redis_expiry_ = std::max(redis_expiry_, longest_expiry);
 }
 
 void Promises::AddQuota(NamespaceId id, Duration length) {
@@ -71,25 +104,36 @@ BeginRecovery Promises::Plan(const RecoverySettings& settings) const {
   const auto with_settings = [&](Duration locks, Duration quota) {
     const Duration asked = CountedFor(std::min(settings.block, kQuotaLeaseMax + kReserveTime));
     // An agent's first renewal has this length even if all of its pools have shorter leases.
-    return BlockTimes{std::max(locks, settings.block) + settings.failover_grace,
+    return BlockTimes{std::max(locks, settings.block),
                       std::max({quota, asked, CountedFor(kLengthWithoutPools)})};
   };
   const auto redis_block = [&](Duration allowed) {
-    return std::max(redis_expiry_, settings.block_for_policy ? allowed : Duration{});
+    return std::max(redis_expiry_,
+                    has_redis_locks_ || settings.block_for_policy ? allowed : Duration{});
   };
+  std::set<std::string> redis_names;
+  for (std::int64_t database = 0; database < kRedisDatabases; ++database) {
+    redis_names.insert(NamespaceOfDatabase(database));
+  }
   BeginRecovery plan;
   plan.token_floor = settings.token_floor;
-  // The first lock in a Redis database creates its namespace, with the default policy.
-  BlockTimes longest{std::max(unlisted_, redis_block(AllowedRedisExpiry({}))), {}};
+  BlockTimes longest{unlisted_, {}};
   for (const auto& [id, entry] : namespaces_) {
-    const Duration locks = std::max(
-        entry.ttl + entry.lock_delay,
-        HoldsRedisLocks(entry.name) ? redis_block(entry.allowed_redis_expiry) : Duration{});
+    const Duration leases = entry.ttl + entry.lock_delay;
+    const Duration locks = redis_names.erase(entry.name) > 0
+                               ? std::max(leases, redis_block(entry.allowed_redis_expiry))
+                               : leases;
     plan.namespaces.push_back(
         {entry.name, with_settings(entry.has_endless_locks ? kKeyTtlEndless : locks, entry.quota)});
-    longest = {std::max(longest.locks, locks), std::max(longest.quota, entry.quota)};
+    longest = Longer(longest, {leases, entry.quota});
   }
   plan.others = with_settings(longest.locks, longest.quota);
+  // The first lock in a Redis database creates its namespace, with the default policy.
+  if (const Duration locks = redis_block(AllowedRedisExpiry({})); locks > plan.others.locks) {
+    for (const std::string& name : redis_names) {
+      AddBlock(plan, name, with_settings(locks, longest.quota));
+    }
+  }
   return plan;
 }
 

@@ -2,7 +2,6 @@
 // promised (Part::AddPromises), and the result is the command that begins the recovery.
 #pragma once
 
-#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,13 +14,12 @@
 
 namespace holdfast::core {
 
-// What the operator and the configuration say about a recovery.
+// What the operator says about a recovery.
 struct RecoverySettings {
   Token token_floor = 0;
   Duration block{};  // `--block`: no block is shorter, unless no promise can be that long.
-  Duration failover_grace{};
-  // `--block-for-policy`: wait for the longest Redis expiry that the policies allow, and not only
-  // for the longest that was in use. Every other limit of a policy is always waited for.
+  // `--block-for-policy`: wait for the longest Redis expiry that the policies allow even if no
+  // Redis lock is known. Every other limit of a policy is always waited for.
   bool block_for_policy = false;
 };
 
@@ -32,10 +30,11 @@ struct ShortBlock {
   Duration allowed{};
 };
 
-// Returns the blocks that `block_for_policy` would lengthen. The times are without the failover
-// grace. `plan` is Machine::PlanRecovery or Promises::Plan.
-std::vector<ShortBlock> FindShortBlocks(
-    const std::function<BeginRecovery(const RecoverySettings&)>& plan, RecoverySettings settings);
+// Returns the blocks of `chosen` that end before those of `allowed`.
+std::vector<ShortBlock> FindShortBlocks(const BeginRecovery& chosen, const BeginRecovery& allowed);
+
+// Returns `first`, with each name blocked for as long as either of the two blocks it.
+BeginRecovery LongerBlocks(const BeginRecovery& first, const BeginRecovery& second);
 
 class Promises {
  public:
@@ -44,13 +43,15 @@ class Promises {
   // A lease or session with this ttl may have been renewed in the lost state, whatever the policy.
   // An endless one blocks its namespace until an administrator lifts the block.
   void AddTtl(NamespaceId id, Duration ttl);
-  // Redis clients have lately asked for this expiry, which ttl_max does not bound.
-  void AddRedisExpiry(Duration expiry);
+  // Redis clients have taken locks, which ttl_max does not bound, and lately asked for this expiry.
+  // In the lost state they may have asked for any that a policy allows.
+  void AddRedisLocks(Duration longest_expiry);
   // A quota agent may spend from this namespace for so long after its last renewal.
   void AddQuota(NamespaceId id, Duration length);
   // A namespace that this state does not have may have existed with a promise of this length.
   void AddUnlisted(Duration promise);
 
+  // The blocks do not include a failover grace.
   BeginRecovery Plan(const RecoverySettings& settings) const;
 
  private:
@@ -64,6 +65,7 @@ class Promises {
   };
 
   absl::btree_map<NamespaceId, OfNamespace> namespaces_;
+  bool has_redis_locks_ = false;
   Duration redis_expiry_{};
   Duration unlisted_{};
 };

@@ -63,7 +63,7 @@ class RecoveryTest : public testing::TestWithParam<std::uint32_t> {
     patch.request_memory = Seconds(15);
     Apply(ChangeNamespace{verb, name, patch});
   }
-  void Recover(Duration block = {}) { Apply(machine_->PlanRecovery({1000, block, {}}), "", ""); }
+  void Recover(Duration block = {}) { Apply(machine_->PlanRecovery({1000, block}), "", ""); }
   Id128 NextId() { return Id128{++ids_}; }
   Acquire AcquireOf(const std::string& resource, Duration ttl = {}, Id128 session = {}) {
     Acquire acquire;
@@ -108,8 +108,8 @@ TEST_P(RecoveryTest, EachNamespaceIsBlockedForItsOwnLongestPromise) {
 }
 
 TEST_P(RecoveryTest, TheOperatorCanLengthenEveryBlock) {
-  const BeginRecovery plan = machine_->PlanRecovery({0, Seconds(3600), Seconds(10)});
-  EXPECT_EQ(plan.namespaces.at(0).times.locks, Seconds(3610));
+  const BeginRecovery plan = machine_->PlanRecovery({0, Seconds(3600)});
+  EXPECT_EQ(plan.namespaces.at(0).times.locks, Seconds(3600));
   EXPECT_EQ(plan.others.quota, CountedFor(kQuotaLeaseMax + kReserveTime));
 }
 
@@ -123,20 +123,19 @@ TEST_P(RecoveryTest, TheBlockCanCoverTheRedisExpiriesThatPoliciesAllow) {
   EXPECT_EQ(plan.namespaces.at(0).times.locks, week);
   EXPECT_EQ(plan.namespaces.at(1).times.locks, Seconds(100)) << "it has no Redis locks";
   EXPECT_EQ(plan.namespaces.at(2).times.locks, Seconds(3600));
-  EXPECT_EQ(plan.others.locks, week) << "a Redis client may have created a namespace";
+  EXPECT_EQ(plan.namespaces.size(), 17U) << "a Redis client may have created any of its namespaces";
+  EXPECT_EQ(plan.namespaces.back().times.locks, week);
+  EXPECT_EQ(plan.others.locks, Seconds(610)) << "no other name can have had Redis locks";
 
   const auto short_blocks = [&](const RecoverySettings& settings) {
     std::string text;
-    for (const ShortBlock& block :
-         FindShortBlocks([&](const RecoverySettings& with) { return machine_->PlanRecovery(with); },
-                         settings)) {
+    for (const ShortBlock& block : FindShortBlocks(machine_->PlanRecovery(settings), plan)) {
       text += block.name + "=" + std::to_string(block.covered / Seconds(1)) + "/" +
               std::to_string(block.allowed / Seconds(1)) + " ";
     }
     return text;
   };
-  EXPECT_EQ(short_blocks({.failover_grace = Seconds(10)}),
-            "default=20/604800 redis-1=610/3600 =610/604800 ");
+  EXPECT_EQ(short_blocks({}), "default=20/604800 redis-1=610/3600 =610/604800 ");
   EXPECT_EQ(short_blocks({.block = Seconds(3600)}), "default=3600/604800 =3600/604800 ");
   EXPECT_EQ(short_blocks({.block = week}), "");
   EXPECT_EQ(short_blocks({.block_for_policy = true}), "");

@@ -50,9 +50,8 @@ void RefusalReporter::Report(const redis_locks::RefusalNote& note,
   log::Warning(
       "a Redis command was refused reason={} namespace={} key={} principal={} client={} detail={} "
       "unlogged={}",
-      reason, redis_locks::NamespaceOfDatabase(client.database),
-      QuoteForLog(key.substr(0, key.find('#'))), client.principal, client.owner,
-      QuoteForLog(note.detail), std::exchange(state.unlogged, 0));
+      reason, core::NamespaceOfDatabase(client.database), QuoteForLog(key.substr(0, key.find('#'))),
+      client.principal, client.owner, QuoteForLog(note.detail), std::exchange(state.unlogged, 0));
 }
 
 }  // namespace holdfast::resp

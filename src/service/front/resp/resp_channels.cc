@@ -27,7 +27,7 @@ void RespConnection::UpdateChannelWatches() {
     if (watch.id != 0) {
       continue;
     }
-    const std::string name_space = redis_locks::NamespaceOfDatabase(database);
+    const std::string name_space = core::NamespaceOfDatabase(database);
     watch.hub = &WatchesOf(name_space);
     const auto started = watch.hub->Subscribe(subscription.FilterIn(name_space), 0, wake_);
     watch.id = started.id;
@@ -105,7 +105,7 @@ void RespConnection::PushMessage(const redis_locks::Subscription& subscription,
   // An agent permits everything here, because the service has checked the rights.
   const core::Event& message = *std::get<engine::WatchedEvent>(item).event;
   const std::int64_t database = redis_->state().subscriptions().all().at(subscription);
-  if (!auth::MayUse(*session_.caller, redis_locks::NamespaceOfDatabase(database)) ||
+  if (!auth::MayUse(*session_.caller, core::NamespaceOfDatabase(database)) ||
       !auth::MaySee(*session_.caller, message)) {
     return;
   }

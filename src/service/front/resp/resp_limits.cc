@@ -100,7 +100,7 @@ void RespConnection::ExecuteThrottle(const std::vector<std::string_view>& argume
   }
   const std::int64_t database = redis_->state().database();
   engine::Request request =
-      TakeCommand(session_.caller->principal, redis_locks::NamespaceOfDatabase(database),
+      TakeCommand(session_.caller->principal, core::NamespaceOfDatabase(database),
                   ThrottlePrice(*throttle), ThrottleSpec(*throttle));
   if (const Status permitted = loop().Permit(*session_.caller, request); !permitted.ok()) {
     return AnswerError(permitted.error());

@@ -1,0 +1,251 @@
+#include "service/restore/backup_survey.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/errors.h"
+#include "common/base/status_macros.h"
+#include "common/storage/posix_file_system.h"
+#include "service/journal/chunk_file.h"
+#include "service/journal/layout.h"
+#include "service/journal/log_id.h"
+
+namespace holdfast::restore {
+namespace {
+
+struct Candidate {
+  std::string path;
+  journal::BackupOutline outline;
+};
+using Candidates = std::vector<Candidate>;
+
+bool IsSamePath(const std::string& a, const std::string& b) {
+  std::error_code ignored;
+  return std::filesystem::equivalent(a, b, ignored);
+}
+
+// A backup beside the chosen one can add administrators, so a stranger's file in /tmp must not
+// count.
+bool MayBePlanted(const struct stat& folder, const struct stat& file) {
+  return (folder.st_mode & S_IWOTH) != 0 && file.st_uid != 0 && file.st_uid != geteuid();
+}
+
+bool HasService(const Candidates& candidates, const Id128& log_id) {
+  return std::ranges::any_of(candidates, [&](const Candidate& each) {
+    return journal::IsSameService(each.outline.log_id, log_id);
+  });
+}
+
+// Returns the ID of a log of the only service that the candidates belong to.
+Result<Id128> FindOnlyService(const Candidates& candidates, const std::string& advice) {
+  std::map<std::string, std::string> examples;
+  for (const Candidate& each : candidates) {
+    examples.emplace(journal::ServiceTagOf(each.outline.log_id), each.path);
+  }
+  if (examples.size() > 1) {
+    return InvalidArgument(
+        "SOURCE", "the backups of one service",
+        fmt::format("there are backups of different logs, such as {} and {}: {}",
+                    examples.begin()->second, examples.rbegin()->second, advice));
+  }
+  return candidates.empty() ? Id128{} : candidates.front().outline.log_id;
+}
+
+class Survey {
+ public:
+  // Returns the backups in a folder, with those that may reach furthest first.
+  Result<Candidates> List(const std::string& folder) {
+    HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, files_.List(folder));
+    struct stat of_folder {};
+    stat(folder.c_str(), &of_folder);
+    Candidates candidates;
+    for (const std::string& name : names) {
+      const std::string path = (std::filesystem::path(folder) / name).string();
+      struct stat info {};
+      // The hidden and temporary files are those of backups that are still being written or copied.
+      if (name.starts_with('.') || name.ends_with(journal::kTemporarySuffix) ||
+          name.ends_with(journal::kUnusedBackupSuffix) || stat(path.c_str(), &info) != 0 ||
+          !S_ISREG(info.st_mode) || !(journal::HasBackupSuffix(name) || BeginsLikeBackup(path))) {
+        continue;
+      }
+      const Result<journal::BackupOutline> outline =
+          MayBePlanted(of_folder, info)
+              ? PermissionDeniedError(
+                    "it belongs to another user, in a folder that anybody can write")
+              : journal::ReadBackupOutline(files_, path);
+      if (outline.ok()) {
+        candidates.push_back({path, *outline});
+      } else {
+        findings_.skipped.push_back({path, outline.error().message});
+      }
+    }
+    std::ranges::stable_sort(candidates, std::greater(),
+                             [](const Candidate& each) { return each.outline.last_index_max; });
+    return candidates;
+  }
+
+  // The same for a folder that is only consulted, and so need not be readable or exist.
+  Candidates ListIfPossible(const std::string& folder) {
+    Result<Candidates> listed =
+        folder.empty() || !files_.Exists(folder) ? Candidates() : List(folder);
+    if (!listed.ok()) {
+      findings_.skipped.push_back({folder, listed.error().message});
+    }
+    return listed.ok() ? std::move(*listed) : Candidates();
+  }
+
+  // Verifies and replays one backup. With `is_choice`, it is chosen unless a newer one has been.
+  Status Load(const std::string& path, bool is_choice) {
+    HF_ASSIGN_OR_RETURN(engine::SavedState state, engine::StateOfBackup(files_, path));
+    std::uint64_t& reached = reached_[{state.log_id, state.backup.token_floor}];
+    reached = std::max(reached, state.backup.last_index);
+    findings_.log_id = state.log_id;
+    findings_.token_floor = std::max(findings_.token_floor, state.backup.token_floor);
+    loaded_.push_back({path, core::StateFacts::Of(*state.machine)});
+    if (is_choice &&
+        (!chosen_.has_value() || loaded_[*chosen_].facts.IsOlderThan(loaded_.back().facts))) {
+      chosen_ = loaded_.size() - 1;
+      chosen_state_ = std::move(state);
+    }
+    return {};
+  }
+
+  // Between two recoveries, a backup knows all that the earlier ones do, so only the last is read.
+  Status LoadNewest(const Candidates& candidates, const Id128& service, bool are_choices) {
+    for (const auto& [path, outline] : candidates) {
+      const auto reached = reached_.find({outline.log_id, outline.token_floor});
+      if (!journal::IsSameService(outline.log_id, service) ||
+          (reached != reached_.end() && reached->second >= outline.last_index_max) ||
+          std::ranges::any_of(loaded_,
+                              [&](const Loaded& each) { return IsSamePath(each.path, path); })) {
+        continue;
+      }
+      const Status loaded = Load(path, are_choices);
+      if (!loaded.ok() && loaded.error().code == ErrorCode::kUnsupported) {
+        return loaded.error().WithContext(path + ", which is from a later release");
+      }
+      if (!loaded.ok()) {
+        findings_.skipped.push_back({path, loaded.error().message});
+      }
+    }
+    return {};
+  }
+
+  Status CheckChosen(const std::string& folder) const {
+    if (chosen_.has_value()) {
+      return {};
+    }
+    return findings_.skipped.empty() ? NotFoundError(folder + " contains no backup")
+                                     : CorruptError(folder + " contains no intact backup; " +
+                                                    findings_.skipped.front().reason);
+  }
+
+  const Id128& log_id() const { return findings_.log_id; }
+
+  Choice Finish() && {
+    Choice choice{.path = {}, .state = std::move(chosen_state_), .others = std::move(findings_)};
+    const auto newest =
+        std::ranges::max_element(loaded_, &core::StateFacts::IsOlderThan, &Loaded::facts);
+    choice.others.newest_path = newest == loaded_.end() ? "" : newest->path;
+    for (std::size_t i = 0; i < loaded_.size(); ++i) {
+      if (chosen_ == i) {
+        choice.path = loaded_[i].path;
+      } else {
+        choice.others.facts.push_back(std::move(loaded_[i].facts));
+      }
+    }
+    return choice;
+  }
+
+ private:
+  struct Loaded {
+    std::string path;
+    core::StateFacts facts;
+  };
+
+  bool BeginsLikeBackup(const std::string& path) {
+    const auto file = files_.Open(path, true);
+    const auto start = file.ok() ? (*file)->ReadAt(0, journal::kBackupMagic.size()) : file.error();
+    return start.ok() && *start == journal::kBackupMagic;
+  }
+
+  storage::PosixFileSystem files_;
+  Findings findings_;
+  std::vector<Loaded> loaded_;
+  std::optional<std::size_t> chosen_;  // An index of `loaded_`.
+  engine::SavedState chosen_state_;
+  // The last index that was read between each two recoveries. A recovery gives a cluster's log a
+  // new ID, and a single server's a new floor.
+  std::map<std::pair<Id128, core::Token>, std::uint64_t> reached_;
+};
+
+// Returns the service to restore from a folder that may collect the backups of several.
+Result<Id128> ChooseService(Candidates candidates, const Id128& own_log,
+                            const Candidates& own_backups) {
+  const auto is_foreign = [&](const Candidate& each) {
+    return IsZero(own_log) ? !HasService(own_backups, each.outline.log_id)
+                           : !journal::IsSameService(own_log, each.outline.log_id);
+  };
+  if (!std::ranges::all_of(candidates, is_foreign)) {
+    std::erase_if(candidates, is_foreign);
+  }
+  return FindOnlyService(candidates, "name a file instead of the folder");
+}
+
+}  // namespace
+
+Result<Choice> ChooseBackup(const std::string& source, const Remains& remains,
+                            bool accept_other_log) {
+  std::error_code ignored;
+  const bool is_folder = std::filesystem::is_directory(source, ignored);
+  const std::string folder =
+      is_folder ? source : std::filesystem::absolute(source, ignored).parent_path().string();
+  const bool is_own_folder = IsSamePath(folder, remains.backup_folder);
+  Survey survey;
+  Candidates beside;
+  if (is_folder) {
+    HF_ASSIGN_OR_RETURN(beside, survey.List(folder));
+  } else {
+    HF_RETURN_IF_ERROR(survey.Load(source, /*is_choice=*/true));
+    beside = survey.ListIfPossible(folder);
+  }
+  const Candidates own = is_own_folder ? beside : survey.ListIfPossible(remains.backup_folder);
+  HF_ASSIGN_OR_RETURN(const Id128 service, is_folder ? ChooseService(beside, remains.log_id, own)
+                                                     : Result<Id128>(survey.log_id()));
+  HF_RETURN_IF_ERROR(survey.LoadNewest(beside, service, /*are_choices=*/is_folder));
+  HF_RETURN_IF_ERROR(survey.CheckChosen(folder));
+  if (!accept_other_log) {
+    const bool has_only_others = !own.empty() && !HasService(own, service);
+    HF_RETURN_IF_ERROR(
+        IsZero(remains.log_id) && has_only_others
+            ? journal::CheckSameService(service, own.front().outline.log_id, own.front().path)
+            : journal::CheckSameService(service, remains.log_id, "this machine's data"));
+  }
+  if (!is_own_folder) {
+    HF_RETURN_IF_ERROR(survey.LoadNewest(own, service, /*are_choices=*/false));
+  }
+  Choice choice = std::move(survey).Finish();
+  choice.matches_remains = IsZero(remains.log_id) ? HasService(own, service)
+                                                  : journal::IsSameService(remains.log_id, service);
+  return choice;
+}
+
+Result<Findings> ConsultBackups(const Remains& remains) {
+  Survey survey;
+  const Candidates candidates = survey.ListIfPossible(remains.backup_folder);
+  HF_ASSIGN_OR_RETURN(const Id128 service,
+                      IsZero(remains.log_id)
+                          ? FindOnlyService(candidates, "restore one, or move the wrong ones away")
+                          : Result<Id128>(remains.log_id));
+  HF_RETURN_IF_ERROR(survey.LoadNewest(candidates, service, /*are_choices=*/false));
+  return std::move(survey).Finish().others;
+}
+
+}  // namespace holdfast::restore
