@@ -8,7 +8,9 @@
 namespace holdfast::client {
 
 bool LeaderObserver::Accept(const LeaderInfo& leader) {
-  if (leader.index < index_ || (!leader.vacant && leader.fencing_token < highest_token_)) {
+  // Log positions go back in a restore, but tokens do not.
+  const bool has_new_token = !leader.vacant && leader.fencing_token != highest_token_;
+  if (has_new_token ? leader.fencing_token < highest_token_ : leader.index < index_) {
     return false;
   }
   if (last_.has_value()) {
@@ -34,11 +36,9 @@ bool WatchCursor::Accept(const WatchItem& item) {
     return !std::exchange(started_, true);
   }
   if (const auto* gap = std::get_if<WatchGap>(&item)) {
-    // The upper 24 bits tell the epoch of a domain, and are 0 again when an alias is removed.
-    if (gap->index > index_ || gap->index >> 40U != index_ >> 40U) {
-      index_ = gap->index;
-      passed_ = 0;
-    }
+    // It can lead back, after a restore or to the log of another region.
+    index_ = gap->index;
+    passed_ = 0;
     repeated_ = 0;
     return true;
   }

@@ -35,6 +35,8 @@ TEST(LeaderObserver, LetsThroughRisingTokensNewValuesAndVacancyOnce) {
       {Leader(6, 10), false},                                   // a token never leads twice
       {Leader(7, 12), true},                                    // leaders may be skipped
       {Leader(8, 11), false},     {Leader(9, 13), true},
+      {Leader(2, 1000), true},  // after a restore
+      {Vacant(3), true},
   };
   LeaderObserver observer;
   for (std::size_t i = 0; i < std::size(steps); ++i) {
@@ -77,9 +79,11 @@ TEST(WatchCursor, AGapMovesItOn) {
 }
 
 TEST(WatchCursor, AGapInAnotherLogMovesItBack) {
-  WatchCursor cursor((std::uint64_t{3} << 40U) + 5);
-  EXPECT_TRUE(cursor.Accept(WatchGap{20}));
-  EXPECT_TRUE(cursor.Accept(Event(21)));
+  for (const std::uint64_t position : {(std::uint64_t{3} << 40U) + 5, std::uint64_t{5000}}) {
+    WatchCursor cursor(position);
+    EXPECT_TRUE(cursor.Accept(WatchGap{20}));
+    EXPECT_TRUE(cursor.Accept(Event(21)));
+  }
 }
 
 TEST(StreamRetry, GoesAtOnceWhereItIsSentAndPausesWhenItIsSentOnFromThere) {

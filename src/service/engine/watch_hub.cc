@@ -6,6 +6,9 @@
 namespace holdfast::engine {
 namespace {
 
+// A standby that lags further behind also gives its watchers a gap, which does no harm.
+constexpr Duration kLagMax = Seconds(3);
+
 bool IsOfLocks(const core::Event& event) {
   return !event.resource.empty() && event.kind < core::PartKind<core::EventKind>(1, 0);
 }
@@ -130,7 +133,9 @@ WatchHub::Subscription WatchHub::Subscribe(WatchFilter filter, std::uint64_t aft
   } else if (after_index != 0) {
     after_index -= *base;
     watcher->after = after_index;
-    if (after_index < history_from_) {
+    if (after_index > last_index_) {
+      ahead_.push_back(watcher);
+    } else if (after_index < history_from_) {
       watcher->buffer.emplace_back(WatchGap{*base + history_from_});
     }
     Watchers ignored;  // its owner has not asked for anything yet
@@ -183,6 +188,7 @@ void WatchHub::Unsubscribe(WatchId id) {
   } else {
     std::erase(WatchersLike(watcher->filter), watcher);
   }
+  std::erase(ahead_, watcher);
   subscribers_ -= watcher->filter.topic == WatchTopic::kMessages ? 1 : 0;
   watchers_.erase(found);
 }
@@ -230,6 +236,22 @@ void WatchHub::Offer(const std::shared_ptr<Watcher>& watcher, const WatchedEvent
     return;  // part of the state that the watcher reads because of the gap
   }
   buffer.emplace_back(WatchedEvent{index, item.at, item.event});
+}
+
+void WatchHub::ResetLostPositions(WallTime at, Watchers& to_wake) {
+  std::erase_if(ahead_, [&](const std::shared_ptr<Watcher>& watcher) {
+    if (watcher->after <= last_index_ || watcher->ended) {
+      return true;
+    }
+    watcher->ahead_since = watcher->ahead_since.value_or(at);
+    if (std::chrono::abs(at - *watcher->ahead_since) < kLagMax) {
+      return false;
+    }
+    watcher->after = last_index_;
+    watcher->buffer.emplace_back(WatchGap{watcher->index_base + last_index_});
+    to_wake.push_back(watcher);
+    return true;
+  });
 }
 
 void WatchHub::OfferToAll(std::uint64_t index, WallTime at, const core::Event& event,
@@ -280,6 +302,7 @@ void WatchHub::Publish(std::uint64_t index, WallTime at, std::vector<core::Event
   {
     const std::lock_guard lock(mutex_);
     last_index_ = index;
+    ResetLostPositions(at, to_wake);
     for (core::Event& event : events) {
       if (!IsOfLocks(event) && !IsMessage(event)) {
         continue;

@@ -3,7 +3,8 @@
 // the state anew. So no watcher can hold memory or slow the engine down.
 //
 // A short history of all events serves watchers that come back with the position they had seen;
-// older positions start with a gap.
+// older positions start with a gap. So do positions that the log does not reach soon, because they
+// come from before a restore.
 #pragma once
 
 #include <cstdint>
@@ -114,6 +115,7 @@ class WatchHub {
     std::uint64_t index_base = 0;
     bool ended = false;
     std::uint64_t after = 0;  // of a replicated node, it may lie ahead of what was published
+    std::optional<WallTime> ahead_since;  // The time of the first batch that did not reach `after`.
     std::deque<WatchItem> buffer;
     std::function<void()> wake;
   };
@@ -129,6 +131,7 @@ class WatchHub {
   static bool Matches(const WatchFilter& filter, const core::Event& event);
   static void Offer(const std::shared_ptr<Watcher>& watcher, const WatchedEvent& item,
                     Watchers& to_wake);
+  void ResetLostPositions(WallTime at, Watchers& to_wake);
   void OfferToAll(std::uint64_t index, WallTime at, const core::Event& event, Watchers& to_wake);
   // These return where a watcher with this filter is listed, if it is exact and if it is not.
   std::map<Key, Watchers>& ExactWatchersLike(const WatchFilter& filter);
@@ -142,6 +145,7 @@ class WatchHub {
       exact_;  // so that thousands of observers of other names cost an event nothing
   Watchers prefix_;
   Watchers of_revocations_;
+  Watchers ahead_;  // They have resumed from a position that the log has yet to reach.
   // Subscribers of Redis channels have lists of their own, so they cost a lock's events nothing.
   std::map<Key, Watchers> of_channel_;
   Watchers of_channel_prefix_;

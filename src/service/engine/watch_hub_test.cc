@@ -41,6 +41,22 @@ TEST(WatchHub, ExactAndPrefixWatchersSeeOnlyTheirs) {
   EXPECT_EQ(hub.watchers(), 2U);
 }
 
+TEST(WatchHub, APositionFromBeforeARestoreGetsAGapButOneThatIsSoonReachedDoesNot) {
+  WatchHub hub;
+  hub.StartAt(10);
+  const auto lagging = hub.Subscribe(WatchFilter{"default", "a", true}, 12, [] {});
+  const auto restored = hub.Subscribe(WatchFilter{"default", "a", true}, 5000, [] {});
+  for (std::uint64_t index = 11; index <= 15; ++index) {
+    std::vector<core::Event> events = EventOn("a");
+    hub.Publish(index, WallTime(std::chrono::seconds(index)), events);
+  }
+  EXPECT_EQ(hub.Take(lagging.id, 10).size(), 3U);
+  const std::vector<WatchItem> items = hub.Take(restored.id, 10);
+  ASSERT_EQ(items.size(), 2U);
+  EXPECT_EQ(std::get<WatchGap>(items[0]).index, 14U);
+  EXPECT_EQ(std::get<WatchedEvent>(items[1]).index, 15U);
+}
+
 TEST(WatchHub, ASlowWatcherGetsOneGapAndThenEverythingAfterIt) {
   WatchHub hub;
   const auto slow = hub.Subscribe(WatchFilter{"default", "", false}, 0, [] {});
