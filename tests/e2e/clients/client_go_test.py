@@ -14,6 +14,7 @@ from clients import middleware
 from guard import guard_stores
 from lib import certificates
 from lib import harness
+from lib.large_tokens import FLOOR, raise_floor
 
 ROOT = pathlib.Path(harness.REPOSITORY)
 DEBIAN_SOURCES = pathlib.Path("/usr/share/gocode")
@@ -237,6 +238,7 @@ class Examples(GoTestCase):
     def setUp(self):
         super().setUp()
         self.service = self.server()
+        raise_floor(self, self.service)
         self.service.json("namespace", "set", "default", "--ttl-default", "4s", "--lock-delay", "0s")
 
     def example(self, name, *words, **env):
@@ -283,22 +285,22 @@ class Examples(GoTestCase):
 
     def test_leadership_passes_on(self):
         first = self.example("leader", "first")
-        self.wait_for(first, "leading with token 1")
+        self.wait_for(first, f"leading with token {FLOOR + 1}")
         second = self.example("leader", "second")
         self.wait_for_queue("examples/leader")
         first.send(signal.SIGINT)
         answer = first.wait()
-        self.assertEqual((answer.code, answer.out), (0, "leading with token 1\nstopped leading"), answer)
-        self.wait_for(second, "leading with token 2")
+        self.assertEqual((answer.code, answer.out), (0, f"leading with token {FLOOR + 1}\nstopped leading"), answer)
+        self.wait_for(second, f"leading with token {FLOOR + 2}")
         self.assertIn("RELEASED", self.causes("examples/leader"))
 
         third = self.example("leader", "third")
         second.send(signal.SIGKILL)
-        self.wait_for(third, "leading with token 3")
+        self.wait_for(third, f"leading with token {FLOOR + 3}")
         self.assertEqual(self.service.json("leader", "examples/leader")["value"], "third")
 
         self.service.json("break", "examples/leader", "--now", "--unsafe", "--reason", "test")
-        self.wait_for(third, "leading with token 4")
+        self.wait_for(third, f"leading with token {FLOOR + 4}")
         self.assertEqual(third.lines[1], "stopped leading")
 
     def test_worker_hands_the_table_over(self):
@@ -313,12 +315,12 @@ class Examples(GoTestCase):
                 f"a write with token {token}")
             return worker
 
-        interrupted = start_worker(1)
+        interrupted = start_worker(FLOOR + 1)
         interrupted.send(signal.SIGINT)
         self.assertEqual(interrupted.wait().code, 0)
         self.assertEqual(self.causes("examples/counter")[0], "RELEASED")
-        start_worker(2).send(signal.SIGKILL)
-        start_worker(3)
+        start_worker(FLOOR + 2).send(signal.SIGKILL)
+        start_worker(FLOOR + 3)
         self.assertGreaterEqual(int(guard_stores.call(*database.client, "-c", "SELECT value FROM counter")), 3)
 
 

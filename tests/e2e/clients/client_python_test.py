@@ -22,6 +22,7 @@ from guard import guard_stores
 from lib import agents
 from lib import certificates
 from lib import harness
+from lib.large_tokens import FLOOR, raise_floor
 
 PYTHON = "/usr/bin/python3"
 ROOT = pathlib.Path(harness.REPOSITORY)
@@ -416,6 +417,10 @@ class Runtimes(Case):
 
 
 class Examples(Case):
+    def setUp(self):
+        super().setUp()
+        raise_floor(self, self.service)
+
     def test_the_cron_job_succeeds_once_despite_crashes(self):
         options = ["--period", str(366 * 86400)]
         first, second, third = self.start_queue("cron/report", "running", "cron.py", *options, "--work", "600")
@@ -430,10 +435,10 @@ class Examples(Case):
         first, second, third = self.start_queue("scheduler", "leading", "leader.py", "host:1")
         self.interrupt(first, 0)
         self.assertEqual(first.lines[-1], "stopped leading")
-        self.wait_for(second, "leading with token 2")
+        self.wait_for(second, f"leading with token {FLOOR + 2}")
         self.assertEqual(third.lines, [])
         second.send(signal.SIGKILL)
-        self.wait_for(third, "leading with token 3")
+        self.wait_for(third, f"leading with token {FLOOR + 3}")
         self.interrupt(third, 0)
         self.assertIsNone(self.service.json("describe", "scheduler").get("holder"))
 
@@ -509,6 +514,10 @@ class PostgreSql(Case):
     def setUpClass(cls):
         cls.database = guard_stores.PostgreSql(cls)
         call("bash", "-ec", code_blocks(EXAMPLES, "sh")[2], cwd=EXAMPLES, env={"DATABASE_URL": cls.database.url})
+
+    def setUp(self):
+        super().setUp()
+        raise_floor(self, self.service)
 
     def query(self, statement):
         return call(*self.database.client, "-c", statement)

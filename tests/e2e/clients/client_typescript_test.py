@@ -16,6 +16,7 @@ from lib import agents
 from lib import certificates
 from lib import harness
 from lib import node
+from lib.large_tokens import FLOOR, raise_floor
 
 LIBRARY = pathlib.Path(harness.REPOSITORY, "clients", "typescript")
 EXAMPLES = pathlib.Path(harness.REPOSITORY, "examples", "node")
@@ -354,6 +355,10 @@ class Package(TestCase):
 
 
 class Examples(TestCase):
+    def setUp(self):
+        super().setUp()
+        raise_floor(self, self.service)
+
     def test_the_cron_job_completes_once_although_two_holders_die(self):
         lock, job = "jobs/daily-report", ("cron.mjs",)
         for number, code in (signal.SIGINT, 1), (signal.SIGKILL, -signal.SIGKILL):
@@ -381,16 +386,16 @@ class Examples(TestCase):
 
     def test_the_leadership_passes_on_after_ctrl_c_and_after_a_kill(self):
         ann = self.start("leader.mjs", "ann")
-        self.printed(ann, "ann leads with token 1")
+        self.printed(ann, f"ann leads with token {FLOOR + 1}")
         bob = self.start_waiter("scheduler", "leader.mjs", "bob")
         self.assertEqual(bob.lines, [])
         self.assertIn("ann no longer leads", self.interrupt(ann, 0).out)
-        self.printed(bob, "bob leads with token 2")
+        self.printed(bob, f"bob leads with token {FLOOR + 2}")
         self.interrupt(self.start_waiter("scheduler", "leader.mjs", "impatient"), 0)
         self.assertEqual(self.describe("scheduler")["queue_length"], 0)
         eve = self.start_waiter("scheduler", "leader.mjs", "eve")
         bob.send(signal.SIGKILL)
-        self.printed(eve, "eve leads with token 3")
+        self.printed(eve, f"eve leads with token {FLOOR + 3}")
 
 
 class Fencing(TestCase):
@@ -401,6 +406,7 @@ class Fencing(TestCase):
 
     def setUp(self):
         super().setUp()
+        raise_floor(self, self.service)
         self.sql("-c", "DROP TABLE IF EXISTS counters; TRUNCATE holdfast.fences", "-f", EXAMPLES / "counters.sql")
 
     def sql(self, *words):
@@ -409,14 +415,14 @@ class Fencing(TestCase):
     def test_workers_take_over_without_losing_an_increment(self):
         worker = ("worker.mjs", self.database.url)
         first = self.start(*worker)
-        self.printed(first, "wrote 1 with token 1")
+        self.printed(first, f"wrote 1 with token {FLOOR + 1}")
         second = self.start_waiter("counters/1", *worker)
         first.send(signal.SIGKILL)
-        self.printed(second, "with token 2")
+        self.printed(second, f"with token {FLOOR + 2}")
         third = self.start_waiter("counters/1", *worker)
         self.interrupt(second, 0)
-        self.printed(third, "with token 3")
-        self.sql("-c", "UPDATE holdfast.fences SET token = 99")  # A newer holder has written.
+        self.printed(third, f"with token {FLOOR + 3}")
+        self.sql("-c", f"UPDATE holdfast.fences SET token = {FLOOR + 99}")  # A newer holder has written.
         answer = third.wait()
         self.assertEqual(answer.code, 1, answer)
         self.assertIn("lost the lock: FENCE_STALE", answer.err)

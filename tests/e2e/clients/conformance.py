@@ -4,6 +4,7 @@ import concurrent.futures
 import functools
 import glob
 import os
+import re
 import tomllib
 import unittest
 
@@ -12,6 +13,7 @@ from clients import drivers
 from clients.memory import InMemory
 from clients.steps import Steps
 from lib import agents
+from lib import large_tokens
 
 # Scenarios spend most of their time waiting for leases.
 SCENARIOS_AT_ONCE = 4
@@ -36,6 +38,30 @@ def read_scenarios(language, in_memory=False):
     return selected
 
 
+def shift_tokens(value, floor, key=""):
+    """Adds `floor` to the tokens and fences that steps expect. The token 0 stands for none."""
+    if isinstance(value, dict):
+        return {name: shift_tokens(each, floor, name) for name, each in value.items()}
+    if isinstance(value, list):
+        return [shift_tokens(each, floor, key) for each in value]
+    if key in ("token", "tokens"):
+        return value and value + floor
+    if key in ("fence", "slot_fence", "fences"):
+        return re.sub(r"^\d+", lambda digits: str(int(digits[0]) + floor), value)
+    return value
+
+
+def with_large_tokens(scenarios):
+    """Returns copies of the scenarios that name their `last_token`, in which that token is at each boundary."""
+    copies = {}
+    for name, each in scenarios.items():
+        if "last_token" in each and each.get("deployment") != "memory":
+            for boundary in large_tokens.BOUNDARIES:
+                floor = boundary - each["last_token"]
+                copies[f"{name}-up-to-{boundary}"] = {**shift_tokens(each, floor), "token_floor": floor}
+    return copies
+
+
 class StepFailed(AssertionError):
     """The library has violated a scenario, as opposed to a failure to set the scenario up."""
 
@@ -49,6 +75,8 @@ class Case(agents.TestCase):
 
     def run_scenario(self, scenario, program, deployment=None):
         deployment = deployment or self.deploy(scenario.get("deployment", "server"))
+        if "token_floor" in scenario:
+            large_tokens.raise_floor(self, deployment.server, scenario["token_floor"])
         driver = drivers.Driver([*deployment.prefix, *program.words], {**program.env, **deployment.env},
                                 self.path("driver.log"))
         self.addCleanup(driver.kill)
@@ -67,6 +95,7 @@ class Case(agents.TestCase):
 def make_case(language, build, in_memory=True):
     """Returns a class with a test for each scenario and each bug. `build(folder, bug)` returns a drivers.Program."""
     scenarios = read_scenarios(language, in_memory)
+    scenarios.update(with_large_tokens(scenarios))
 
     def test_scenario(case, scenario):
         case.run_scenario(scenario, drivers.correct_program(build))

@@ -11,7 +11,6 @@ import re
 import signal
 import socket
 import ssl
-import struct
 import subprocess
 import threading
 import time
@@ -22,6 +21,7 @@ from lib import harness
 from lib.cluster import Cluster
 from lib.links import Links
 from lib.regions import World
+from lib.wall_clock import WallClockShim
 
 ADMIN_TOKEN = "the-token-of-the-administrator"
 SECOND_TOKEN = "the-second-token-of-the-worker"
@@ -172,7 +172,7 @@ class OneServer(Deployment):
     def fault_restore(self):
         self.server.kill()
         self.server.data_dir = self.case.path("restored")
-        answer = harness.run("restore", self.case.path("backup"), self.server.data_dir, "--token-floor", "1000")
+        answer = harness.run("restore", self.case.path("backup"), self.server.data_dir)
         assert answer.code == 0, answer
         self.server.start()
 
@@ -264,22 +264,6 @@ class FewDescriptors(OneServer):
     def __init__(self, case):
         super().__init__(case)
         self.prefix = ["prlimit", "--nofile=64:64"]
-
-
-class WallClockShim:
-    """Moves the wall clock of the programs that were started with `env`."""
-
-    def __init__(self, case):
-        shim, self.file = case.path("shim.so"), case.path("shift")
-        source = os.path.join(harness.REPOSITORY, "tests", "e2e", "locks", "wall_clock_shim.c")
-        subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", shim, source, "-ldl"], check=True)
-        with open(self.file, "wb") as file:
-            file.write(struct.pack("q", 0))
-        self.env = {"LD_PRELOAD": shim, "WALL_CLOCK_SHIFT_FILE": self.file}
-
-    def shift(self, seconds):
-        with open(self.file, "r+b", buffering=0) as file:
-            file.write(struct.pack("q", seconds))
 
 
 class ShiftedWallClock(OneServer):

@@ -8,10 +8,10 @@ import re
 import threading
 
 from lib import harness
+from lib.large_tokens import BOUNDARIES, LARGEST
 from guard.guard_stores import Refused
 
 REASONS = ("FENCE_MISSING", "FENCE_MALFORMED", "FENCE_OTHER_LOCK", "FENCE_STALE")
-LARGEST = 2 ** 53 - 1
 KEYS = itertools.count(100)
 
 
@@ -130,10 +130,16 @@ class Contract(Refusals):
         others = self.lock.upper(), self.lock[:-1], self.lock + "@x", "*", "x" * 255, "é 🔒", "\u2028a\u0085\u200db"
         self.assert_refuses("FENCE_OTHER_LOCK", "1@other", *(f"43@{lock}" for lock in others))
 
-    def test_largest_token(self):
-        self.write(LARGEST - 1, "A")
-        self.write(LARGEST, "B")
+    def test_large_tokens(self):
+        self.write(9, "before a restore")
+        for token in BOUNDARIES:
+            self.write(token - 1, "A")
+            self.write(token, "B")
+            for lower in token - 1, 9:
+                self.assert_stale(lower, token, "B")
+        self.crash()
         self.assert_stale(LARGEST - 1, LARGEST, "B")
+        self.write(LARGEST, "equal")
 
     def test_kill_and_restart(self):
         self.write(41, "A")

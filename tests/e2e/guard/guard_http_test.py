@@ -17,6 +17,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import harness
+from lib.large_tokens import BOUNDARIES
 from lib import shortages
 from guard.guard_contract import digest, escaped
 
@@ -295,6 +296,9 @@ class Verdicts(GuardTest):
         for fence in ("41@A-1", "41@%41-1", "41@" + digest("A-1")):
             self.assertEqual(self.put(fence, path="/%41-1").verdict(), (403, "FENCE_STALE"), fence)
         self.passes("43@" + digest("я" * 512), "/" + escaped("я" * 512))
+        for token in BOUNDARIES:
+            self.passes(f"{token}@large", "/large")
+            self.assertEqual(self.put(f"{token - 1}@large", path="/large").verdict(), (403, "FENCE_STALE"))
         self.request("GET /a HTTP/1.1", "Host: shop")
         self.accept().respond()
         self.kill()

@@ -4,6 +4,7 @@ import os
 import subprocess
 
 from lib import harness
+from lib import large_tokens
 from lib import node
 from guard.guard_stores import ROOT, PostgreSql, Redis, call
 
@@ -22,6 +23,7 @@ class Workers(harness.TestCase):
         super().setUp()
         self.port = harness.free_port()
         self.holdfast = self.server("--resp", f"127.0.0.1:{self.port}")
+        large_tokens.raise_floor(self, self.holdfast)
         self.sql("DROP TABLE IF EXISTS orders", "DELETE FROM holdfast.fences",
                  "CREATE TABLE orders (id int PRIMARY KEY, state text)", "INSERT INTO orders VALUES (17, 'new')")
 
@@ -47,6 +49,7 @@ class Workers(harness.TestCase):
         self.assert_writes(guarded, self.port, "paid")
         output, _ = late.communicate("late\n", timeout=harness.DEADLINE)
         highest = self.sql("SELECT token FROM holdfast.fences")
+        self.assertGreater(int(highest), large_tokens.FLOOR)
         self.assertRegex(output, rf"FENCE_STALE: token \d+ of orders/17 is below {highest}\b")
         self.assertNotEqual(late.returncode, 0)
         self.assertEqual(self.sql("SELECT state FROM orders"), "paid")

@@ -3,6 +3,7 @@
 import re
 
 from lib import harness
+from lib.large_tokens import BOUNDARIES
 from guard.guard_contract import LARGEST, digest, escaped
 from guard.guard_sql import MariaDbDialect, PostgreSqlDialect, SqlCase, literal
 from guard.guard_stores import ROOT
@@ -35,6 +36,15 @@ class Lists(SqlCase):
         for token, lock in enumerate(("wallets/1", "wallets/2", "ledger", "report"), 42):
             self.assert_highest(token, lock)
         self.fenced("1@unused", f"{self.check}('unused')")
+
+    def test_large_tokens(self):
+        self.table("vaults", "vaults/{id}")
+        write = "UPDATE vaults SET state = 'B'"
+        for token in BOUNDARIES:
+            self.fenced(lines(f"{token - 1}@vaults/1", f"{token}@vaults/2"), write)
+            with self.refused("FENCE_STALE", f"token {token - 1} of vaults/2 is below {token}"):
+                self.fenced(lines(f"{token}@vaults/1", f"{token - 1}@vaults/2"), write)
+            self.assert_highest(token - 1, "vaults/1")
 
     def test_every_spelling_is_found(self):
         for table, guard_inserts in ("strict_names", True), ("lax_names", False):

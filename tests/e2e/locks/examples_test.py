@@ -11,6 +11,7 @@ import threading
 import unittest
 
 from lib import harness
+from lib import large_tokens
 from packaging import library_test
 
 REPOSITORY = harness.REPOSITORY
@@ -71,6 +72,7 @@ class CppExamples(harness.TestCase):
     def setUp(self):
         super().setUp()
         self.holdfast = self.server()
+        large_tokens.raise_floor(self, self.holdfast)
         self.store = self.path("store")
 
     def assert_one_line(self, worker: Worker, code: int, text: str) -> None:
@@ -129,7 +131,8 @@ class CppExamples(harness.TestCase):
             for number in STOP_SIGNALS:
                 with self.subTest(example, number=number):
                     holder = self.start(example, *words)
-                    holder.wait_line(line)
+                    token = holder.wait_line(line).removeprefix(line + " ")
+                    self.assertEqual(token, self.holdfast.json("describe", resource)["holder"]["fencing_token"])
                     holder.process.send_signal(number)
                     self.assertEqual(holder.wait(), 0, holder.lines)
                     self.assertEqual(self.state(resource), ("FREE", 0))
