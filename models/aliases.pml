@@ -3,7 +3,7 @@
  * alias of a namespace in a domain.
  *
  * Modelled: rule G13 of docs/internals/protocols/regions.md, which region/alias_recorder and
- * region/alias_restorer implement.
+ * region/alias_restorer implement, and the part of G12 that is in region/token_raiser.
  *
  * Locks are granted under the name, locally or in the domain, and each lasts P ticks. An operator
  * creates and removes the alias. The log may be replaced by any older one, so the new log has the
@@ -12,6 +12,7 @@
  *
  * Proves: No local lock is granted while a lock through the alias is held, and nothing is forwarded
  * while a local lock is held. A name that was an alias when the log was lost is not served locally.
+ * No local token is below those of a lost log.
  *
  * Bounds: A lock lasts two or three ticks, and the alias has only one possible target.
  *
@@ -26,6 +27,7 @@
  *   plant NO_WAIT_IN_DOUBT  an alias that was being changed is restored at once
  *   plant FORGETS_REMOVAL  the tier forgets a removed alias while its locks may be held
  *   plant TRUSTS_OLD_RECORD  a record is used although a released leader has led since
+ *   plant KEEPS_LOW_TOKENS  a new log takes the region's record before it has raised its tokens
  * Other bounds:
  *   also P=3
  */
@@ -43,7 +45,11 @@ mtype entry = absent;
 byte keep;      /* for how long the entry `removed` is kept */
 bool announced; /* the leader has a change under way */
 
+/* Whether the region's record in the tier still names the lost log, and so has its ceiling. */
+bool record_is_old;
+
 /* The log. */
+bool tokens_are_low; /* below the ceilings that the tier had when the last log was lost */
 bool settled = true;
 bool is_alias;
 byte block; /* the name grants nothing locally, after a removal */
@@ -79,6 +85,7 @@ end:
       printf("a local lock is granted\n");
       Must(no local grant while a lock through the alias is held, domain_left == 0);
       Must(a name that was an alias is not served locally, !lost_alias);
+      Must(local tokens are above those of a lost log, !tokens_are_low);
       local_left = P
     }
   :: d_step {
@@ -131,6 +138,12 @@ end:
       announced = false;
       block = 0;
 #ifndef TRUSTS_BACKUP
+      if
+      :: tokens_are_low = true; record_is_old = true
+      :: skip
+      fi;
+#endif
+#ifndef TRUSTS_BACKUP
       settled = false;
 #endif
 #ifdef NO_WAIT_IN_DOUBT
@@ -140,13 +153,27 @@ end:
 #endif
     }
   :: d_step {
-      !settled && entry != unknown && wait == 0 ->
+      record_is_old && tokens_are_low ->
+      printf("the log raises its tokens above the ceilings\n");
+      tokens_are_low = false
+    }
+  :: d_step {
+#ifdef KEEPS_LOW_TOKENS
+      record_is_old ->
+#else
+      record_is_old && !tokens_are_low ->
+#endif
+      printf("the log takes the region's record\n");
+      record_is_old = false
+    }
+  :: d_step {
+      !settled && !record_is_old && entry != unknown && wait == 0 ->
       printf("the entry is restored\n");
       is_alias = (entry == in_use || entry == changing);
       settled = true
     }
   :: d_step {
-      !settled && entry == unknown ->
+      !settled && !record_is_old && entry == unknown ->
       printf("an operator sets the alias as it was, and confirms it\n");
       is_alias = lost_alias;
       block = domain_left;

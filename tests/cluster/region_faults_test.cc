@@ -320,6 +320,38 @@ TEST_F(RegionFaults, RegionWithANewLogBeginsAboveItsOldCeiling) {
   EXPECT_GT(TokenOf(kA, "eu.fenced"), ceiling);
 }
 
+class RegionWithANewLog : public RegionsTest {
+ protected:
+  // Returns how far the first token of a name without a dot is above the last one of the lost log.
+  std::int64_t LocalTokenStepAcrossTheLoss() {
+    StartRegions();
+    sim().Kill(kA);
+    TimeUntilServedBy("eu", kB);  // The promotion makes the tokens jump.
+    RunFor(Seconds(1));
+    const core::Token before = TokenOf(kB, "default");
+    EXPECT_GT(before, core::Token{1} << 29U);
+    sim().Kill(kB);
+    sim().LoseLog(kB);
+    sim().Start(kB);
+    std::optional<core::Granted> first;
+    for (const BootTime end = Now() + Seconds(20); !first.has_value() && Now() < end;) {
+      first = Do<core::Granted>(kB, Lock("default"));
+      RunFor(Millis(1));
+    }
+    EXPECT_TRUE(first.has_value());
+    return static_cast<std::int64_t>(first.value_or(core::Granted{}).token - before);
+  }
+};
+
+TEST_F(RegionWithANewLog, GrantsLocalNamesOnlyAboveTheCeilings) {
+  EXPECT_GT(LocalTokenStepAcrossTheLoss(), 0);
+}
+
+TEST_F(RegionWithANewLog, RepeatsLocalTokensIfItIgnoresTheCeilings) {
+  const PlantBug bug(Bug::kNewLogIgnoresCeilings);
+  EXPECT_LT(LocalTokenStepAcrossTheLoss(), 0);
+}
+
 TEST_F(RegionFaults, NameThatIsTakenTwiceServesNothingAndDisturbsNobody) {
   StartRegions(3);
   sim().names[kC] = "a";
