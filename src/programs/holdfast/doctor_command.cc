@@ -2,6 +2,7 @@
 // the network up, and names the next step at the first problem.
 #include <cerrno>
 #include <chrono>
+#include <format>
 #include <memory>
 #include <string>
 #include <system_error>
@@ -16,6 +17,7 @@
 #include "programs/holdfast/answers.h"
 #include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
+#include "service/core/recovery/token_floor.h"
 
 namespace holdfast::cli {
 namespace {
@@ -139,7 +141,8 @@ Check CheckFailedStatus(client::Client& client, const Connection& connection,
   return check;
 }
 
-void CheckRegion(client::Client& client, const Connection& connection, const std::string& endpoint,
+// Returns false if the endpoint has said that it is in no region.
+bool CheckRegion(client::Client& client, const Connection& connection, const std::string& endpoint,
                  std::vector<Check>& checks) {
   // Each check of the doctor has the whole timeout.
   const auto regions = ProbeRegion(client, connection, std::chrono::steady_clock::now());
@@ -149,7 +152,7 @@ void CheckRegion(client::Client& client, const Connection& connection, const std
           {endpoint, "region", false, regions.error().message,
            "only the leader knows the region's alarms: run this command against the leader"});
     }
-    return;
+    return regions.error().code != ErrorCode::kUnsupported;
   }
   const client::RegionsStatus& status = regions->status;
   checks.push_back(
@@ -161,6 +164,32 @@ void CheckRegion(client::Client& client, const Connection& connection, const std
   for (const client::RegionAlarm& alarm : regions->alarms) {
     checks.push_back({endpoint, "alarm " + alarm.code, false, alarm.message, alarm.next_step});
   }
+  return true;
+}
+
+// A restore runs on a server's machine, so the server's clock counts. This is only a warning,
+// because the service is healthy, and a floor that was given by hand can last for centuries.
+void WarnOfTokensAboveClock(client::Client& client, const client::DetailedStatus& status,
+                            const std::string& endpoint, std::vector<Check>& checks) {
+  const core::Token token = status.status.fencing_token;
+  // An agent does not say whether its service is a region.
+  if (status.wall == WallTime{} ||
+      token <= core::TokenOfClock(status.wall) + core::kClockTokenTolerance || IsAgent(client)) {
+    return;
+  }
+  // The highest tokens correspond to times that do not fit into a WallTime.
+  const std::chrono::sys_seconds until(
+      std::chrono::floor<std::chrono::seconds>(core::kTokenEpoch.time_since_epoch()) +
+      std::chrono::ceil<std::chrono::seconds>(std::chrono::microseconds(token)));
+  checks.push_back(
+      {endpoint, "warning TOKENS_ABOVE_CLOCK", true,
+       std::format("the fencing token {} is above the server's clock until {:%FT%TZ}, so the clock "
+                   "alone gives no safe floor",
+                   token, until),
+       std::format("check that clock, and keep a current backup on another machine; until then, a "
+                   "restore with only older backups, or a recovery after a total loss, needs a "
+                   "--token-floor well above {}",
+                   token)});
 }
 
 // Closing a session that never existed changes nothing, needs the same rights as a lock, and names
@@ -222,11 +251,15 @@ void CheckEndpoint(const Invocation& invocation, const std::string& endpoint, bo
   if (status->problem.empty() && !is_global) {
     checks.push_back(CheckRights(**client, endpoint));
   }
-  if (status->problem.empty() && !is_global && status->status.node.has_value()) {
-    CheckRegion(**client, connection, endpoint, checks);
+  bool may_be_region = !is_global && status->status.node.has_value();
+  if (may_be_region && status->problem.empty()) {
+    may_be_region = CheckRegion(**client, connection, endpoint, checks);
   }
   // Warnings come last, so that the checks keep their positions in the JSON output.
   AddWarnings(response->alarms, endpoint, checks);
+  if (!may_be_region) {
+    WarnOfTokensAboveClock(**client, *status, endpoint, checks);
+  }
 }
 
 int Doctor(const Invocation& invocation) {

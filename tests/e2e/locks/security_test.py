@@ -17,6 +17,7 @@ from typing import Any
 from lib import harness
 from lib.resp import Resp
 from lib.overlap import Overlapping
+from lib.wall_clock import WallClockShim
 
 RELOAD_EVERY = 10.0  # seconds between two reloads of tokens and certificates
 SOON = 5.0  # the limit for "at once" on a busy machine
@@ -654,6 +655,28 @@ class Doctor(WithCertificates):
         report = self.doctor(holdfast.address)
         self.assertTrue(report["sound"], report)
         self.assertEqual(holdfast.json("list")["resources"], [])  # it changes nothing
+
+    def test_tokens_above_the_clock_are_a_warning(self) -> None:
+        holdfast = self.server("--set", "first_token=clock")
+        self.assertNotIn("TOKENS_ABOVE_CLOCK", str(self.doctor(holdfast.address)))
+        for floor, until in ((10**15, "2057-09-09T01:46:40Z"), (2**53 - 2, "2311-06-06T23:47:35Z")):
+            holdfast.stop()
+            self.assertEqual(harness.run("recover", holdfast.data_dir, "--token-floor", str(floor)).code, 0)
+            holdfast.start()
+            report = self.doctor(holdfast.address)
+            warning = report["checks"][-1]
+            self.assertEqual((report["sound"], warning["check"]), (True, "warning TOKENS_ABOVE_CLOCK"))
+            self.assertIn(f"until {until}", warning["found"])
+            self.assertIn("--token-floor", warning["next"])
+
+    def test_tokens_are_compared_with_the_clock_of_the_server(self) -> None:
+        holdfast = self.server("--set", "first_token=clock")
+        clock = WallClockShim(self)
+        clock.shift(-86400)
+        self.assertNotIn("TOKENS_ABOVE_CLOCK", holdfast.run("doctor", env=clock.env).out)
+        holdfast.env = clock.env
+        holdfast.restart()
+        self.assertIn("TOKENS_ABOVE_CLOCK", holdfast.run("doctor").out)
 
     def test_nobody_listens(self) -> None:
         self.assert_finds(self.doctor(f"127.0.0.1:{harness.free_port()}"), "address", "refused", "holdfast server")
