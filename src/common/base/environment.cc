@@ -1,6 +1,7 @@
 // Selects gRPC's resolver, and keeps that choice from the commands that a program runs.
 #include "common/base/environment.h"
 
+#include <algorithm>
 #include <cstdlib>
 
 #include <unistd.h>
@@ -34,6 +35,14 @@ std::vector<std::string> InheritedEnvironment() {
     }
   }
   return entries;
+}
+
+std::string TakeVariable(std::vector<std::string>& entries, const std::string& name) {
+  const auto matches = [&](const std::string& entry) { return entry.starts_with(name + "="); };
+  const auto found = std::ranges::find_if(entries, matches);
+  std::string value = found == entries.end() ? "" : found->substr(name.size() + 1);
+  std::erase_if(entries, matches);
+  return value;
 }
 
 std::vector<char*> ToExecArray(std::vector<std::string>& texts) {

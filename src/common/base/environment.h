@@ -17,6 +17,14 @@ void UseSystemResolver();
 // which would change how a user's command resolves names.
 std::vector<std::string> InheritedEnvironment();
 
+// A service's unit, pod or container sets these for its server. Other servers that start there must
+// not inherit them, or they would write into that server's backups and audit log.
+inline constexpr const char* kBackupDirVariable = "HOLDFAST_BACKUP_DIR";
+inline constexpr const char* kDefaultsVariable = "HOLDFAST_DEFAULTS";
+
+// Removes a variable from a list of NAME=VALUE entries, and returns its value or an empty string.
+std::string TakeVariable(std::vector<std::string>& entries, const std::string& name);
+
 // Returns the null-terminated array that the exec functions take. It points into `texts`.
 std::vector<char*> ToExecArray(std::vector<std::string>& texts);
 

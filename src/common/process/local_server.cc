@@ -24,6 +24,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/environment.h"
 #include "common/net/descriptors.h"
 
 namespace holdfast::bench {
@@ -75,8 +76,8 @@ Error FailureOf(const LocalServer::Options& options, const char* how) {
 }
 
 // In the child. Only async-signal-safe calls: the parent may have threads.
-[[noreturn]] void Execute(char* const* arguments, int log, pid_t parent, const Credentials* run_as,
-                          const rlimit& files) {
+[[noreturn]] void Execute(char* const* arguments, char* const* environment, int log, pid_t parent,
+                          const Credentials* run_as, const rlimit& files) {
   if (run_as != nullptr && (setgroups(0, nullptr) != 0 || setgid(run_as->group) != 0 ||
                             setuid(run_as->user) != 0 || chdir("/") != 0)) {
     _exit(126);
@@ -91,7 +92,7 @@ Error FailureOf(const LocalServer::Options& options, const char* how) {
   dup2(log, STDOUT_FILENO);
   dup2(log, STDERR_FILENO);
   setrlimit(RLIMIT_NOFILE, &files);
-  execvp(arguments[0], arguments);
+  execvpe(arguments[0], arguments, environment);
   _exit(127);
 }
 
@@ -100,11 +101,11 @@ Result<pid_t> Spawn(LocalServer::Options& options) {
   if (log < 0) {
     return IoError(options.log_file);
   }
-  std::vector<char*> arguments;
-  for (std::string& argument : options.command) {
-    arguments.push_back(argument.data());
-  }
-  arguments.push_back(nullptr);
+  std::vector<std::string> variables = InheritedEnvironment();
+  TakeVariable(variables, kBackupDirVariable);
+  TakeVariable(variables, kDefaultsVariable);
+  const std::vector<char*> arguments = ToExecArray(options.command);
+  const std::vector<char*> environment = ToExecArray(variables);
   const Credentials* run_as = options.run_as.has_value() ? &*options.run_as : nullptr;
   rlimit files{};
   getrlimit(RLIMIT_NOFILE, &files);
@@ -112,7 +113,7 @@ Result<pid_t> Spawn(LocalServer::Options& options) {
   const pid_t parent = getpid();
   const pid_t pid = fork();
   if (pid == 0) {
-    Execute(arguments.data(), log, parent, run_as, files);
+    Execute(arguments.data(), environment.data(), log, parent, run_as, files);
   }
   close(log);
   if (pid < 0) {

@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "common/base/clock.h"
+#include "common/base/environment.h"
 #include "common/base/errors.h"
 #include "common/base/log.h"
 #include "common/base/profile.h"
@@ -179,11 +180,15 @@ Status CheckMachinesCanStart(const AdminFolder& folder, const cluster::Machines&
 }
 
 Processes StartMachines(const AdminFolder& folder, const cluster::Machines& machines) {
+  // The folders are those of a production cluster, whose tokens would start from the clock.
+  std::vector<std::string> environment = process::CurrentEnvironment();
+  const std::string defaults = TakeVariable(environment, kDefaultsVariable);
+  environment.push_back(std::string(kDefaultsVariable) + "=first_token=1\n" + defaults);
   Processes processes;
   for (const Machine& machine : machines) {
     processes.push_back(std::make_unique<process::ChildProcess>(
         process::ChildProcess::Options{.name = machine.name,
-                                       .environment = process::CurrentEnvironment(),
+                                       .environment = environment,
                                        .log_file = folder.CopyFor(machine) / "holdfast.log",
                                        .stop_timeout = Seconds(2)}));
     processes.back()->KeepRunning(

@@ -11,6 +11,7 @@ import struct
 import subprocess
 
 from lib import agents, harness, machines
+from lib.first_tokens import assert_from_clock
 
 USAGE, UNAVAILABLE, NOT_PERMITTED = 64, 69, 77
 
@@ -164,7 +165,7 @@ class Founding(machines.TestCase):
         cluster["a"].wait_logged("if this cluster has never run, run `holdfast cluster found`")
         self.assertFalse((cluster["a"].folder / "data/etcd").exists())
         cluster.found()
-        self.assertEqual(cluster.token("first"), 1)
+        assert_from_clock(self, cluster.token("first"))
 
         # A copy of a folder on another machine must not take the place of the real one.
         before = cluster.wait_healthy()
@@ -186,7 +187,7 @@ class Founding(machines.TestCase):
         (cluster.admin / "founded").unlink()
         self.assertEqual(cluster.json("cluster", "found"), {"founded": True, "exists": True, "healthy": True})
         self.assertEqual(cluster.json("cluster", "found"), {"founded": False, "exists": True, "healthy": True})
-        self.assertEqual(cluster.token("again"), 1)
+        assert_from_clock(self, cluster.token("again"))
 
     def test_a_stored_folder_with_a_permit_of_release_0_4_0_founds_nothing(self):
         cluster = self.cluster(names="a", start=False)
@@ -194,7 +195,7 @@ class Founding(machines.TestCase):
         cluster.deploy("a")
         cluster["a"].wait_logged("a.example needs a permit for that")
         self.assertTrue(cluster.json("cluster", "found")["founded"])
-        self.assertEqual(cluster.token("first"), 1)
+        assert_from_clock(self, cluster.token("first"))
 
 
 class Running(machines.TestCase):
@@ -334,11 +335,12 @@ class Up(harness.TestCase):
         with socket.create_server(("127.0.0.1", 7420)):
             self.assertEqual(self.start(*words).wait().code, UNAVAILABLE)
         first = self.next_token(*words)
+        self.assertEqual(first, 1)
         self.assertGreater(self.next_token(*words), first)
 
         # This leaves what a copy from before the first start would have.
         folder = pathlib.Path(self.path("trial"))
-        for path in list(folder.glob("n*/**/data")):
+        for path in [*folder.glob("n*/**/data"), *folder.glob("n*/**/backups")]:
             shutil.rmtree(path)
         for path in [*folder.glob("admin/**/founded"), *folder.glob("n*/holdfast.log")]:
             path.unlink()

@@ -8,7 +8,9 @@ from lib import harness
 
 class Demo(harness.TestCase):
     def env(self):
-        return {"TMPDIR": self.folder}
+        """The last two are those of a container. The demo's server must not use its server's files."""
+        return {"TMPDIR": self.folder, "HOLDFAST_BACKUP_DIR": self.path("backups"),
+                "HOLDFAST_DEFAULTS": "audit_log=" + self.path("audit.jsonl")}
 
     def test_all_assertions_hold(self):
         report = self.path("report.json")

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/base/clock.h"
+#include "common/base/environment.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "service/cluster/stop_delay.h"
@@ -101,6 +102,7 @@ class VoterProcess {
  private:
   static process::ChildProcess::Options CreateOptions() {
     std::vector<std::string> environment = process::CurrentEnvironment();
+    TakeVariable(environment, kBackupDirVariable);  // That folder is the region's.
     environment.push_back(std::string(log::kLabelVariable) + "=" + kGlobalName);
     return {.name = "the global cluster's supervisor",
             .environment = std::move(environment),
