@@ -243,9 +243,10 @@ void AddClusterMaintenanceCommands(CommandLine& line) {
   CommandBuilder found(
       line, "cluster found",
       "Wait for all machines, found a new cluster if they are empty, and wait until it is healthy. "
-      "Its fencing tokens start at 1, so the command refuses if the administrator's folder has "
-      "seen the cluster run; use `holdfast recover` or `holdfast restore` then. It changes nothing "
-      "if a cluster exists. With regions, it founds all of their clusters.");
+      "A new cluster knows no earlier lock, so the command refuses if a machine has backups, or if "
+      "the administrator's folder has seen the cluster run; use `holdfast recover` or `holdfast "
+      "restore` then. It changes nothing if a cluster exists. With regions, it founds all of their "
+      "clusters.");
   found.AllowConfig();
   found.AddTimeout();
   found.Finish("holdfast cluster found", {kOutcomeUnknown}, Found);

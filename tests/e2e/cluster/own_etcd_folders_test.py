@@ -10,6 +10,7 @@ import subprocess
 
 from lib import harness, machines
 from lib.certificates import DAY, age_api
+from lib.first_tokens import assert_from_clock
 
 USAGE, NOT_PERMITTED = 64, 77
 ALLOW = 'allow = [{ prefix = "orders/", verbs = "lock" }]  # Nothing else.\n'
@@ -121,9 +122,9 @@ class Install(Case):
                                os.path.abspath(harness.BINARY), cluster.admin.parent / "a.example"],
                               cwd=self.folder, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, code, done)
-        return done.stderr
+        return done.stdout + done.stderr
 
-    def test_keeps_edits_and_refuses_another_cluster(self):
+    def create_system(self):
         root = pathlib.Path(self.folder)
         for name in ("etc/systemd/system", "var/lib", "var/log"):
             (root / name).mkdir(parents=True)
@@ -132,6 +133,34 @@ class Install(Case):
         (root / "etc/systemd/system/holdfast.service").touch()
         (root / "etc/passwd").write_text("holdfast:x:0:0::/:/bin/false\n")
         (root / "systemctl").symlink_to("/bin/true")
+        return root
+
+    def replace_single_server(self, *commands):
+        """Installs a cluster where the package's server has run. Returns the output, and the remaining backups."""
+        root = self.create_system()
+        backups = root / "var/lib/holdfast/backups"
+        backups.parent.mkdir()
+        (root / "etc/holdfast").mkdir()
+        shutil.copy(f"{harness.REPOSITORY}/deploy/holdfast.toml", root / "etc/holdfast")
+        server = self.server("--set", f"backup.dir={backups}", name="var/lib/holdfast/data")
+        for command in commands:
+            self.assertEqual(server.run(*command).code, 0)
+        harness.wait_until(lambda: list(backups.glob("*.hfb")), server.logged)
+        self.assertEqual(server.stop(), 0)
+        return self.install(self.cluster(names="a", start=False)), list(backups.glob("*.hfb"))
+
+    def test_a_server_that_has_granted_nothing_does_not_prevent_the_founding(self):
+        printed, backups = self.replace_single_server()
+        self.assertNotIn("migrate", printed)
+        self.assertEqual(backups, [])
+
+    def test_a_server_that_has_granted_a_lock_keeps_its_backups(self):
+        printed, backups = self.replace_single_server(("lock", "a", "--", "true"))
+        self.assertIn("holdfast migrate", printed)
+        self.assertNotEqual(backups, [])
+
+    def test_keeps_edits_and_refuses_another_cluster(self):
+        root = self.create_system()
         cluster = self.cluster(options=BILLING, start=False)
         machines.add_permit(cluster.admin.parent / "a.example")
         self.install(cluster)
@@ -163,7 +192,7 @@ class Running(Case):
         cluster["a"].wait_logged("founding a new cluster")
         interrupted.close()
         self.assertTrue(cluster.json("cluster", "found")["healthy"])
-        self.assertEqual(cluster.token("first"), 1)
+        assert_from_clock(self, cluster.token("first"))
 
         for name in "ab":
             cluster[name].wipe()

@@ -142,7 +142,7 @@ class Kubernetes(Case):
         container, = self.of_kind("StatefulSet")["holdfast"]["spec"]["template"]["spec"]["containers"]
         env = {entry["name"]: entry["value"] for entry in container["env"] if "value" in entry}
         config = tomllib.loads(harness.run("server", *self.arguments(), "--print-config", env=env).out)
-        self.assertEqual((config["backup"]["dir"], config["first_token"]), ("/var/lib/holdfast/backups", "auto"))
+        self.assertEqual((config["backup"]["dir"], config["first_token"]), ("/var/lib/holdfast/backups", "clock"))
 
     def test_grpc_accepts_the_documented_certificate_for_the_addresses_of_a_node(self) -> None:
         with open(os.path.join(KUBERNETES, "kustomization.yaml"), encoding="utf-8") as file:
@@ -168,7 +168,7 @@ class Compose(harness.TestCase):
 
 
 class Service(harness.TestCase):
-    """Runs the unit's server and the package's script with their paths below the test's folder."""
+    """Runs the unit's server and the package's scripts with their paths below the test's folder."""
 
     def relocated(self, name: str) -> str:
         text = pathlib.Path(REPOSITORY, "deploy", name).read_text("utf-8")
@@ -191,17 +191,28 @@ class Service(harness.TestCase):
         self.assertIn(str(server.ended()), unit["RestartPreventExitStatus"].split())
         self.assertIn("holdfast restore", server.logged().splitlines()[-1])
 
+    def run_script(self, name: str, action: str, user_exists: bool) -> str:
+        """Returns what a maintainer script prints. The stand-ins for the system's tools print their arguments."""
+        for tool in ("deb-systemd-helper", "dpkg-statoverride", "getent", "adduser", "deluser", "chown"):
+            code = int(tool == "getent" and not user_exists)
+            pathlib.Path(self.path(tool)).write_text(f'#!/bin/sh\necho {tool} "$@" >&2\nexit {code}\n')
+            os.chmod(self.path(tool), 0o755)
+        return release.output_of("sh", "-c", self.relocated("debian/" + name), name, action,
+                                 env={"PATH": f"{self.folder}:/usr/bin:/bin"})
+
+    def test_a_new_user_gets_the_backups_of_the_deleted_one(self) -> None:
+        os.makedirs(self.path("var/lib/holdfast/backups"))
+        self.assertNotIn("chown", self.run_script("postinst", "configure", user_exists=True))
+        self.assertIn(f"chown -hR holdfast:holdfast {self.folder}/var/lib/holdfast\n",
+                      self.run_script("postinst", "configure", user_exists=False))
+
     def purge(self, *names: str) -> tuple[list[str], str]:
-        """Returns which of these files a purge leaves, and what it and the stand-ins for its tools print."""
+        """Returns which of these files a purge leaves, and what it prints."""
         state = pathlib.Path(self.path("var/lib/holdfast"))
         for name in names:
             (state / name).parent.mkdir(parents=True, exist_ok=True)
             (state / name).touch()
-        for tool in ("deb-systemd-helper", "getent", "deluser"):
-            pathlib.Path(self.path(tool)).write_text(f"#!/bin/sh\necho {tool} >&2\n")
-            os.chmod(self.path(tool), 0o755)
-        printed = release.output_of("sh", "-c", self.relocated("debian/postrm"), "postrm", "purge",
-                                    env={"PATH": f"{self.folder}:/usr/bin:/bin"})
+        printed = self.run_script("postrm", "purge", user_exists=True)
         return [name for name in names if (state / name).exists()], printed
 
     def test_a_purge_keeps_the_backups_and_their_owner(self) -> None:

@@ -229,9 +229,22 @@ Status CheckFolder(const Path& folder, const char* data_directory) {
   return {};
 }
 
-// Returns the data directory of the service that is being replaced, unless it has granted no token,
-// as the server that the Debian package starts.
-std::string FindUsedServer() {
+// The single server that the service has run so far.
+struct EarlierServer {
+  std::string used_directory;       // Its data directory, unless it has granted no token.
+  std::optional<Id128> unused_log;  // Its log, if it has granted none.
+};
+
+// A new log starts from the clock, so the last token does not tell. A resource stays in the state
+// for as long as it is in the history of locks, which never becomes empty again.
+bool HasGrantedTokens(const engine::SavedState& state) {
+  const core::Machine& machine = *state.machine;
+  const auto counts = std::get<core::CountsView>(machine.Answer(core::GetCounts{}, machine.now()));
+  const bool was_recovered = state.backup.token_floor > 0;
+  return counts.resources > 0 || was_recovered;
+}
+
+EarlierServer FindEarlierServer() {
   const Result<server::Config> config =
       server::ReadConfig(Path(kServicePaths.config_folder) / kConfigName, {});
   if (!config.ok() || !config->cluster_nodes.empty() || config->data_dir.empty()) {
@@ -239,24 +252,43 @@ std::string FindUsedServer() {
   }
   const Path directory = config->data_dir;
   if (!Exists(directory / journal::kIdentityName)) {
-    return Exists(directory / journal::kLogIdName) ? directory : Path();
+    return {Exists(directory / journal::kLogIdName) ? directory : Path(), {}};
   }
   // A backup is the way to read a server's state while it runs.
   storage::PosixFileSystem files;
   const auto scratch = bench::ScratchDirectory::Create(directory.parent_path());
   if (!scratch.ok()) {
-    return directory;
+    return {directory, {}};
   }
   const std::string backup = scratch->path() + "/backup";
   if (!journal::Backup(files, directory, backup).ok()) {
-    return directory;
+    return {directory, {}};
   }
   const auto state = engine::StateOfBackup(files, backup);
-  return state.ok() && state->machine->last_token() == 0 ? Path() : directory;
+  return state.ok() && !HasGrantedTokens(*state) ? EarlierServer{{}, state->log_id}
+                                                 : EarlierServer{directory, {}};
+}
+
+// No cluster is founded beside backups, but those of an unused server protect no lock.
+Status SetBackupsAside(const Id128& log_id) {
+  storage::PosixFileSystem files;
+  const Result<std::vector<std::string>> names = files.List(kServicePaths.backup_folder);
+  for (const std::string& name : names.ok() ? *names : std::vector<std::string>()) {
+    const std::string path = Path(kServicePaths.backup_folder) / name;
+    if (!name.ends_with(".hfb")) {
+      continue;
+    }
+    if (const auto backup = journal::ReadBackupOutline(files, path);
+        backup.ok() && backup->log_id == log_id) {
+      HF_RETURN_IF_ERROR(files.Rename(path, path + std::string(journal::kUnusedBackupSuffix)));
+    }
+  }
+  return {};
 }
 
 // Returns the data directory of the first role.
-Result<std::string> RestartService(const std::vector<Role>& roles, bool start) {
+Result<std::string> RestartService(const std::vector<Role>& roles, const EarlierServer& earlier,
+                                   bool start) {
   // An edit on the machine may be wrong, and then the service keeps running.
   std::vector<MachineSetup> setups;
   for (const Role& role : roles) {
@@ -264,6 +296,9 @@ Result<std::string> RestartService(const std::vector<Role>& roles, bool start) {
     HF_ASSIGN_OR_RETURN(setups.emplace_back(), PrepareMachine(config));
   }
   HF_RETURN_IF_ERROR(RunProgram({"systemctl", "stop", "holdfast.service"}));
+  if (earlier.unused_log.has_value()) {
+    HF_RETURN_IF_ERROR(SetBackupsAside(*earlier.unused_log));
+  }
   if (start) {
     // A port in use is reported here, and not only in the service's log.
     for (const MachineSetup& setup : setups) {
@@ -288,7 +323,7 @@ Result<Installation> InstallService(const Path& folder, bool start) {
   for (const Role& role : roles) {
     HF_RETURN_IF_ERROR(CheckFolder(role.folder, role.paths.data_directory));
   }
-  const std::string earlier = FindUsedServer();
+  const EarlierServer earlier = FindEarlierServer();
   for (Role& role : roles) {
     HF_RETURN_IF_ERROR(PlanRole(role));
   }
@@ -308,12 +343,12 @@ Result<Installation> InstallService(const Path& folder, bool start) {
   }
   HF_RETURN_IF_ERROR(RunProgram({"systemctl", "daemon-reload"}));
   HF_RETURN_IF_ERROR(RunProgram({"systemctl", "enable", "holdfast.service"}));
-  HF_ASSIGN_OR_RETURN(installation.data_directory, RestartService(roles, start));
-  if (!earlier.empty()) {
+  HF_ASSIGN_OR_RETURN(installation.data_directory, RestartService(roles, earlier, start));
+  if (!earlier.used_directory.empty()) {
     installation.note = fmt::format(
-        "the server with the data in {} no longer runs; the cluster continues its fencing tokens "
-        "only if you migrate it instead of running `holdfast cluster found`",
-        earlier);
+        "the server with the data in {} no longer runs; to keep its locks, run `holdfast migrate` "
+        "instead of `holdfast cluster found`, which refuses while its backups are in {}",
+        earlier.used_directory, kServicePaths.backup_folder);
   }
   return installation;
 }
