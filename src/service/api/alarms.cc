@@ -153,7 +153,7 @@ void AddNodeAlarms(const engine::MemberStatus& member, WallTime now,
   const auto failovers =
       std::ranges::count_if(member.leader_changes, [&](const journal::etcd::LeaderChange& change) {
         return (change.cause.name == "LEADER_SILENT" || change.cause.name == "RESTART") &&
-               now - change.at <= kFailoverWindow;
+               std::chrono::abs(now - change.at) <= kFailoverWindow;
       });
   if (failovers > kFailoversTolerated) {
     AddAlarm(status, "FREQUENT_FAILOVERS", {},

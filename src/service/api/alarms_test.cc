@@ -142,6 +142,7 @@ TEST(Alarms, OnlyRecentUnplannedFailoversCount) {
   add("STEP_DOWN", Seconds(1));
   add("SHUTDOWN", Seconds(1));
   add("LEADER_SILENT", Seconds(901));
+  add("LEADER_SILENT", -Seconds(901));  // The clock was ahead then.
   for (int i = 0; i < 3; ++i) {
     add("LEADER_SILENT", Seconds(60));
   }

@@ -45,7 +45,7 @@ struct Batch {
   std::uint64_t index = 0;  // of its last entry in the log
   std::uint64_t epoch = 0;
   Timestamp time{};  // never falls, never rises by more than kTimeStepMax
-  WallTime wall{};   // never falls; display only
+  WallTime wall{};   // the leader's clock, which may jump either way
   std::vector<Command> commands;
 };
 

@@ -18,7 +18,7 @@ namespace holdfast::core {
 struct Context {
   Timestamp now{};
   Timestamp previous{};  // state time of the batch before
-  WallTime wall{};
+  WallTime wall{};       // That of the batch. It may fall, so it is only for display.
   std::uint64_t index = 0;
   Timers& timers;
   const EpochFloors& floors;
@@ -26,6 +26,7 @@ struct Context {
   std::size_t due_left = 0;     // how much more may be expired, drained and forgotten in this batch
   bool grants_blocked = false;  // by a RecoverState
   std::uint32_t feature_level = 0;  // That at the start of the batch.
+  WallTime highest_wall{};          // The highest wall time of any batch so far.
   std::size_t hand_overs_left = kHandOversPerBatchMax;
 
   bool Follows(OldRule rule) const { return FollowsOldRule(rule, feature_level); }
@@ -41,7 +42,7 @@ struct Look {
   const EpochFloors& floors;
   Timestamp as_of{};  // the present for durations
   NamespaceId name_space = 0;
-  WallTime wall{};  // That of the last batch, which never falls. Only a query has it.
+  WallTime highest_wall{};  // As in Context. Only a query has it.
 };
 
 }  // namespace holdfast::core

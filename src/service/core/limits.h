@@ -79,6 +79,9 @@ inline constexpr std::uint32_t kStrictRulesLevel = 5;
 // From this feature level on, batches may be compressed, and snapshots are incremental.
 inline constexpr std::uint32_t kCompactStorageLevel = 6;
 
+// From this feature level on, the wall time of a batch may fall, and snapshots have the last one.
+inline constexpr std::uint32_t kFallingWallLevel = 8;
+
 // The lowest level at which this program serves, and that which its peers must support. A log below
 // it is only replayed or followed, by the rules in old_rules.h.
 inline constexpr std::uint32_t kFeatureLevelMin = 7;

@@ -68,7 +68,8 @@ void CentralBoundChecker::OnStamp(BootTime now, WallTime stamp) {
 // A period ends once any leader's clock has shown its end, even without a request (R15).
 void CentralBoundChecker::OnBatch(BootTime now, WallTime wall) {
   if (spec_.HasBillingPeriods()) {
-    OnClockMoved(now, std::exchange(batch_wall_, wall).value_or(wall), wall);
+    const WallTime highest = std::max(wall, batch_wall_.value_or(wall));
+    OnClockMoved(now, std::exchange(batch_wall_, highest).value_or(highest), highest);
   }
 }
 

@@ -103,7 +103,7 @@ KeyPlansSet CentralQuota::Run(Context& context, const Origin& from, const SetKey
   if (set.added > 0 && pool->ledger != nullptr && !pools_.HasRoomForAccount(from.name_space)) {
     return {KeyPlansSet::Result::kPlanLimit};
   }
-  const WallTime wall = pool->TimeOf(command.stamp, context.wall);
+  const WallTime wall = pool->TimeOf(command.stamp, context.highest_wall);
   pools_.Advance(*pool, context.now, wall);
   // Removals come first, because the additions may need their room.
   for (const bool removes : {true, false}) {
@@ -136,7 +136,7 @@ TokensTaken CentralQuota::Run(Context& context, const Origin& from, const TakeTo
   for (auto line = command.lines.begin(); line != command.lines.end(); ++line) {
     CentralPool* pool = FindOrDefine(context, from.name_space, *line);
     if (pool != nullptr) {
-      pools_.Advance(*pool, context.now, pool->TimeOf(command.stamp, context.wall));
+      pools_.Advance(*pool, context.now, pool->TimeOf(command.stamp, context.highest_wall));
     }
     const bool is_over_share = pool == nullptr && line->definition.has_value() &&
                                !pools_.HasShareForPool(from.name_space, /*on_demand=*/true);

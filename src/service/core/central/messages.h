@@ -113,7 +113,7 @@ struct TakeTokens {
                                        .lane = Lane::kTake,
                                        .takes_space = true};
   std::vector<TakeLine> lines;
-  // The leader's wall clock, which the engine sets. Unlike the time of a batch it may fall (R4).
+  // The leader's wall clock, which the engine sets. It may fall (R4).
   WallTime stamp{};
 
   // A command can name many pools. Code that needs them must look at each line.

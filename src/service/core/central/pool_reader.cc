@@ -21,7 +21,7 @@ PoolReader::PoolReader(const CentralPools& pools, const CentralPool& pool, const
     : pools_(pools),
       pool_(pool),
       now_(look.as_of),
-      wall_(pool.TimeOf(wall, look.wall)),
+      wall_(pool.TimeOf(wall, look.highest_wall)),
       meter_(pool.meter),
       history_(pool.history) {
   if (pool.ledger == nullptr) {
