@@ -91,9 +91,11 @@ Status ReadLines(const AuditInput& input, bool reports_cuts, const LineSink& sin
   for (std::string line; file != nullptr && has_more() && ReadLine(file.get(), line); ++number) {
     const bool is_ended = line.ends_with('\n');
     line.erase(line.find_last_not_of("\r\n") + 1);
+    // A power cut can leave zeros in place of any unsynced block, and not only of the last one.
+    const bool has_hole = line.contains('\0') && (line.front() == '{' || line.front() == '\0');
     const Json json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
-    if (json.is_discarded() && line.starts_with('{')) {
-      cut_line = is_ended ? number : 0;
+    if (has_hole || (json.is_discarded() && line.starts_with('{'))) {
+      cut_line = is_ended && !has_hole ? number : 0;
       if (reports_cuts) {
         PrintNotice(input.path + ":" + std::to_string(number) +
                     " is not complete, and is left out");
@@ -161,11 +163,13 @@ Status Merge(const std::vector<std::string>& paths) {
   };
   for (const AuditInput& input : inputs) {
     print_below(input.lowest_index);
-    std::uint64_t last = input.first_index.value_or(0);
+    Place last{input.first_index.value_or(0), {}};
     HF_RETURN_IF_ERROR(
         ReadLines(input, true, [&](auto index, std::string time, std::string&& line) {
-          last = index.value_or(last);
-          pending[{last, std::move(time)}].push_back(std::move(line));
+          // A clock that was set back must not move a gap before the lines that precede it.
+          last = index.has_value() ? Place{*index, std::move(time)}
+                                   : std::max(last, Place{last.index, std::move(time)});
+          pending[last].push_back(std::move(line));
         }));
   }
   print_below(UINT64_MAX);

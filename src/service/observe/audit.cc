@@ -26,6 +26,11 @@ namespace {
 // Most lines are shorter than this.
 constexpr std::size_t kLineBytes = 320;
 
+// The writer waits for the disk while more than this many queues of records are not synced.
+constexpr std::uint64_t kQueuesUnsyncedMax = 2;
+// A crash loses at most those, the records that the writer has taken, and the queue itself.
+constexpr std::uint64_t kQueuesLostMax = kQueuesUnsyncedMax + 2;
+
 void WriteIfAny(json::JsonWriter& out, std::string_view key, std::string_view text) {
   if (!text.empty()) {
     out.EscapedName(key);
@@ -60,8 +65,9 @@ std::string EndLine(json::JsonWriter& out) {
   return EscapeDocument(out.Take() + "\n");
 }
 
-std::string GapLine(WallTime at, std::uint64_t dropped) {
+std::string GapLine(WallTime at, std::uint64_t dropped, std::string_view cause = {}) {
   json::JsonWriter out = BeginLine(at, "gap");
+  WriteIfAny(out, "cause", cause);
   out.Name("dropped");
   out.Unsigned(dropped);
   return EndLine(out);
@@ -302,24 +308,38 @@ std::string AuditLine(const AuditRecord& record) {
 Result<std::unique_ptr<AuditLog>> AuditLog::Open(Clock& clock, const AuditOptions& options) {
   AuditFile file(options.path, options.rotation);
   HF_RETURN_IF_ERROR(file.Open());
-  return std::unique_ptr<AuditLog>(new AuditLog(clock, options, std::move(file)));
+  Result<AuditMarker> marker = AuditMarker::Take(options.path, options.spare_folder);
+  if (!marker.ok()) {
+    // A full disk must not keep the service down.
+    log::Error("the audit log will not show an unclean stop: {}", marker.error().message);
+  }
+  return std::unique_ptr<AuditLog>(new AuditLog(clock, options, std::move(file),
+                                                marker.ok() ? std::move(*marker) : AuditMarker()));
 }
 
-AuditLog::AuditLog(Clock& clock, AuditOptions options, AuditFile file)
+AuditLog::AuditLog(Clock& clock, AuditOptions options, AuditFile file, AuditMarker marker)
     : clock_(clock),
       options_(std::move(options)),
       file_(std::move(file)),
+      marker_(std::move(marker)),
+      follows_crash_(marker_.was_left()),
       unwritten_(file_.is_torn() ? 1 : 0),
-      writer_([this] {
-        pthread_setname_np(pthread_self(), "audit");
-        WriteLoop();
-      }) {
-  if (options_.rotation.file_bytes > 0) {
-    tidier_ = RunPeriodically(Seconds(1), [this, has_failed = false](const auto& stop) mutable {
-      LowerThreadPriority();  // Compressing a file keeps a core busy for a while.
-      LogFailure(TidyAuditFiles(options_.path, options_.rotation, clock_.Wall(), stop), has_failed);
-    });
+      syncer_(options_.sync, kQueuesUnsyncedMax * options_.queue_max) {
+  if (follows_crash_) {
+    unwritten_ = kQueuesLostMax * options_.queue_max;
   }
+  if (options_.rotation.file_bytes > 0) {
+    AuditRetention& retention = retention_.emplace(clock_, options_.path, options_.rotation);
+    tidier_ =
+        RunPeriodically(Seconds(1), [&retention, has_failed = false](const auto& stop) mutable {
+          LowerThreadPriority();  // Compressing a file keeps a core busy for a while.
+          LogFailure(retention.Tidy(stop), has_failed);
+        });
+  }
+  writer_ = std::thread([this] {
+    pthread_setname_np(pthread_self(), "audit");
+    WriteLoop();
+  });
 }
 
 AuditLog::~AuditLog() {
@@ -329,6 +349,12 @@ AuditLog::~AuditLog() {
   }
   work_.notify_one();
   writer_.join();
+  syncer_.Flush();
+  CountFailedSyncs();
+  // If a loss could not be reported, the marker stays so that the next start does it.
+  if (unwritten_ == 0) {
+    marker_.Remove();
+  }
 }
 
 void AuditLog::OnApplied(const core::Batch& batch, const core::Applied& applied) {
@@ -425,12 +451,13 @@ void AuditLog::WriteLoop() {
   std::vector<AuditRecord> records;
   bool stop = false;
   bool has_failed = false;
-  while (!stop) {
+  // The first round does not wait, because it may have to report an unclean stop.
+  for (Duration timeout{}; !stop; timeout = Seconds(1)) {
     bool reopen = false;
     std::uint64_t dropped = 0;
     {
       std::unique_lock<std::mutex> lock(mutex_);
-      work_.wait_for(lock, Seconds(1),
+      work_.wait_for(lock, timeout,
                      [this] { return !queue_.empty() || dropped_ > 0 || reopen_ || stop_; });
       records.swap(queue_);
       dropped = std::exchange(dropped_, 0);
@@ -438,6 +465,7 @@ void AuditLog::WriteLoop() {
       stop = stop_;
     }
     LogFailure(file_.RotateIfDue(clock_.Wall()), has_failed);
+    CountFailedSyncs();
     WriteRecords(records, dropped, stop);
     records.clear();
     if (const Status opened = reopen ? file_.Open() : Status(); !opened.ok()) {
@@ -445,13 +473,14 @@ void AuditLog::WriteLoop() {
     } else if (reopen) {
       log::Info("audit log reopened path={}", options_.path);
     }
+    syncer_.Add(file_.TakeUnsynced(), {});  // A rotation without new lines must be durable too.
   }
 }
 
 void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64_t dropped,
                             bool is_last) {
   const WallTime now = clock_.Wall();
-  std::string text = unwritten_ > 0 ? GapLine(now, unwritten_) : "";
+  std::string text = unwritten_ > 0 ? PendingGapLine(now) : "";
   text.reserve(records.size() * kLineBytes);
   for (const AuditRecord& record : records) {
     text += AuditLine(record);
@@ -467,7 +496,7 @@ void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64
                              : DiskFullError("the rest of the disk is reserved for the data");
   const bool was_failing = std::exchange(is_failing_, !written.ok());
   if (written.ok()) {
-    unwritten_ = 0;
+    OnWritten({.written = records.size(), .in_gaps = dropped});
     return;
   }
   unwritten_ += records.size() + dropped;
@@ -477,9 +506,25 @@ void AuditLog::WriteRecords(const std::vector<AuditRecord>& records, std::uint64
                written.error().message);
   }
   // The first gap line marks where the loss begins, in case the process is killed before it ends.
-  if (!has_room_ && (!was_failing || is_last) && file_.Append(GapLine(now, unwritten_), now).ok()) {
-    unwritten_ = 0;
+  if (!has_room_ && (!was_failing || is_last) && file_.Append(PendingGapLine(now), now).ok()) {
+    OnWritten({});
   }
+}
+
+std::string AuditLog::PendingGapLine(WallTime now) const {
+  return GapLine(now, unwritten_, follows_crash_ ? "UNCLEAN_STOP" : "");
+}
+
+void AuditLog::OnWritten(AuditCounts counts) {
+  counts.in_gaps += std::exchange(unwritten_, 0);
+  follows_crash_ = false;
+  syncer_.Add(file_.TakeUnsynced(), counts);
+}
+
+void AuditLog::CountFailedSyncs() {
+  const AuditCounts lost = syncer_.TakeLost();
+  unwritten_ += lost.written + lost.in_gaps;
+  dropped_total_ += lost.written;
 }
 
 bool AuditLog::CheckRoom(std::size_t bytes) {

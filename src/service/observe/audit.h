@@ -4,8 +4,8 @@
 // docs/internals/formats/audit.md.
 //
 // The driver of the engine and the fronts only copy records into a bounded queue; a thread formats
-// and writes. If the queue or the disk is full the records are dropped, and a line of kind "gap"
-// says how many.
+// and writes, and another one syncs. If the queue or the disk is full the records are dropped, and
+// a line of kind "gap" says how many. Such a line also follows an unclean stop.
 #pragma once
 
 #include <atomic>
@@ -20,12 +20,17 @@
 #include <thread>
 #include <vector>
 
+#include <unistd.h>
+
 #include "common/base/clock.h"
 #include "common/base/id.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/engine/observer.h"
 #include "service/observe/audit_files.h"
+#include "service/observe/audit_marker.h"
+#include "service/observe/audit_retention.h"
+#include "service/observe/audit_syncer.h"
 
 namespace holdfast::observe {
 
@@ -36,6 +41,9 @@ struct AuditOptions {
   AuditRotation rotation = {};
   // The writer calls it after each second or MiB, and drops only records for which it says false.
   std::function<bool()> has_room = [] { return true; };
+  // The marker of a running server goes here if it cannot be beside the log.
+  std::string spare_folder = {};
+  std::function<int(int)> sync = fsync;  // Tests replace it with a slow or failing disk.
 };
 
 // One line to be. Capabilities become fingerprints when it is written.
@@ -80,7 +88,7 @@ class AuditLog : public engine::Observer {
  public:
   // Opens or creates the file (mode 0600) for appending and starts the writer. kIo names the file.
   static Result<std::unique_ptr<AuditLog>> Open(Clock& clock, const AuditOptions& options);
-  // Writes what is queued.
+  // Writes and syncs what is queued.
   ~AuditLog() override;
   AuditLog(const AuditLog&) = delete;
   AuditLog& operator=(const AuditLog&) = delete;
@@ -104,10 +112,16 @@ class AuditLog : public engine::Observer {
   std::uint64_t dropped() const { return dropped_total_; }
 
  private:
-  AuditLog(Clock& clock, AuditOptions options, AuditFile file);
+  AuditLog(Clock& clock, AuditOptions options, AuditFile file, AuditMarker marker);
   void Append(std::vector<AuditRecord>&& records);
   void WriteLoop();
   void WriteRecords(const std::vector<AuditRecord>& records, std::uint64_t dropped, bool is_last);
+  // Returns the gap line for `unwritten_`.
+  std::string PendingGapLine(WallTime now) const;
+  // Hands the appended lines to the syncer. They include the pending gap line, if there was one.
+  void OnWritten(AuditCounts counts);
+  // Adds what failed syncs may have lost to `unwritten_`.
+  void CountFailedSyncs();
   // Returns false if the disk's reserve has been reached.
   bool CheckRoom(std::size_t bytes);
 
@@ -117,6 +131,8 @@ class AuditLog : public engine::Observer {
 
   // Only the writer's thread.
   AuditFile file_;
+  AuditMarker marker_;
+  bool follows_crash_ = false;   // No gap line has reported the unclean stop yet.
   std::uint64_t unwritten_ = 0;  // Lost records that no gap line counts yet.
   bool is_failing_ = false;      // The last records were not written.
   bool has_room_ = true;
@@ -131,8 +147,11 @@ class AuditLog : public engine::Observer {
   bool reopen_ = false;
   bool stop_ = false;
 
+  AuditSyncer syncer_;
+  // These two exist only if the log is rotated.
+  std::optional<AuditRetention> retention_;
+  std::jthread tidier_;
   std::thread writer_;
-  std::jthread tidier_;  // It runs only if the log is rotated.
 };
 
 }  // namespace holdfast::observe

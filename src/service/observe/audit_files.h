@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstdint>
-#include <stop_token>
+#include <filesystem>
+#include <memory>
 #include <string>
+#include <vector>
 
 #include "common/base/file_descriptor.h"
 #include "common/base/time.h"
@@ -19,6 +21,12 @@ struct AuditRotation {
   Duration keep_for{};
 };
 
+// A descriptor stays open until it has been synced, even if its file is rotated meanwhile.
+using SharedDescriptor = std::shared_ptr<const FileDescriptor>;
+
+// Returns the absolute path of ".NAME.SUFFIX", which a pattern such as audit.jsonl* does not match.
+std::filesystem::path HiddenFileBeside(const std::string& log_path, const std::string& suffix);
+
 class AuditFile {
  public:
   AuditFile(std::string path, const AuditRotation& rotation)
@@ -31,19 +39,21 @@ class AuditFile {
   bool is_torn() const { return is_torn_; }
   // Only a regular file is rotated, and not a link, pipe or device. A deleted one is replaced.
   Status RotateIfDue(WallTime now);
+  // Returns the files and folders that have changed since the last call, earliest first.
+  std::vector<SharedDescriptor> TakeUnsynced();
 
  private:
+  void NoteUnsynced(const SharedDescriptor& file);
+
   std::string path_;
   AuditRotation rotation_;
-  FileDescriptor file_;
+  SharedDescriptor file_ = std::make_shared<FileDescriptor>();
+  SharedDescriptor folder_ = std::make_shared<FileDescriptor>();
+  std::vector<SharedDescriptor> unsynced_;
+  bool is_regular_ = false;  // A pipe or device cannot be synced.
   bool is_torn_ = false;
   std::uint64_t size_ = 0;
   WallTime written_at_{};
-  WallTime rotated_at_{};
 };
-
-// Removes the rotated files beyond the limits, oldest first, and compresses the others.
-Status TidyAuditFiles(const std::string& path, const AuditRotation& rotation, WallTime now,
-                      const std::stop_token& stop = {});
 
 }  // namespace holdfast::observe

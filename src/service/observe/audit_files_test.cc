@@ -3,11 +3,13 @@
 
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <set>
 
 #include <gtest/gtest.h>
 
 #include "common/process/local_server.h"
+#include "service/observe/audit_retention.h"
 
 namespace holdfast::observe {
 namespace {
@@ -17,6 +19,19 @@ using Names = std::set<std::string>;
 constexpr Duration kOneDay = Seconds(86'400);
 constexpr WallTime kNewYear(Seconds(1'767'225'600));  // 2026-01-01
 
+class TwoClocks : public Clock {
+ public:
+  BootTime Now() override { return boot; }
+  WallTime Wall() override { return wall; }
+  void Advance(Duration time) {
+    boot += time;
+    wall += time;
+  }
+
+  BootTime boot{Seconds(5)};
+  WallTime wall = kNewYear;
+};
+
 class AuditFilesTest : public testing::Test {
  protected:
   Names List() const {
@@ -24,9 +39,11 @@ class AuditFilesTest : public testing::Test {
     for (const auto& entry : std::filesystem::directory_iterator(scratch_.value().path())) {
       names.insert(entry.path().filename());
     }
+    names.erase(".log.ages");
     return names;
   }
 
+  TwoClocks clock_;
   const Result<bench::ScratchDirectory> scratch_ =
       bench::ScratchDirectory::Create(testing::TempDir());
   const std::string path_ = scratch_.value().path() + "/log";
@@ -36,11 +53,12 @@ TEST_F(AuditFilesTest, AQuietLogIsRotatedEachDayAndDeletedByAge) {
   const AuditRotation rotation{.file_bytes = 1000, .keep_for = 2 * kOneDay};
   AuditFile file(path_, rotation);
   ASSERT_TRUE(file.Open().ok());
-  for (int hour = 0; hour < 6 * 24; ++hour) {
-    const WallTime now = kNewYear + std::chrono::hours(hour);
+  AuditRetention retention(clock_, path_, rotation);
+  for (int hour = 0; hour < 6 * 24; ++hour, clock_.Advance(std::chrono::hours(1))) {
+    const WallTime now = clock_.wall;
     ASSERT_TRUE(file.RotateIfDue(now).ok());
     ASSERT_TRUE(hour >= 4 * 24 || file.Append("line\n", now).ok());
-    ASSERT_TRUE(TidyAuditFiles(path_, rotation, now).ok());
+    ASSERT_TRUE(retention.Tidy().ok());
   }
   EXPECT_EQ(List(), (Names{"log", "log.20260105T000000.000Z.gz"}));
 }
@@ -78,7 +96,7 @@ TEST_F(AuditFilesTest, OnlyItsOwnFilesAreDeleted) {
     std::ofstream(scratch_.value().path() + "/" + name) << "line\n";
   }
   std::ofstream(path_ + ".20200101T000000.000Z") << "line\n";
-  ASSERT_TRUE(TidyAuditFiles(path_, {1, 1, Seconds(1)}, kNewYear).ok());
+  ASSERT_TRUE(AuditRetention(clock_, path_, {1, 1, Seconds(1)}).Tidy().ok());
   EXPECT_EQ(List(), others);
 }
 
@@ -88,8 +106,93 @@ TEST_F(AuditFilesTest, ACompressionThatACrashHasInterruptedIsFinished) {
     std::ofstream(path_ + ".20260101T000000.000Z" + suffix) << "line\n";
   }
   // The limit has room for the compressed file once, but not twice.
-  ASSERT_TRUE(TidyAuditFiles(path_, {.file_bytes = 1, .keep_bytes = 28}, kNewYear).ok());
+  ASSERT_TRUE(AuditRetention(clock_, path_, {.file_bytes = 1, .keep_bytes = 28}).Tidy().ok());
   EXPECT_EQ(List(), Names{"log.20260101T000000.000Z.gz"});
+}
+
+class AuditClockJumpTest : public AuditFilesTest {
+ protected:
+  static constexpr Duration kOneYear = 365 * kOneDay;
+
+  // Starts a server on a machine that has just booted.
+  void Start(const AuditRotation& rotation = {.file_bytes = 1, .keep_for = 10 * kOneDay}) {
+    retention_.reset();
+    clock_.boot = BootTime(Seconds(5));
+    retention_.emplace(clock_, path_, rotation);
+    ASSERT_TRUE(file_.emplace(path_, rotation).Open().ok());
+  }
+  void Rotate() {
+    ASSERT_TRUE(file_.value().Append("line\n", clock_.wall).ok());
+    ASSERT_TRUE(file_.value().RotateIfDue(clock_.wall).ok());
+    Pass({});
+  }
+  void Pass(Duration time) {
+    clock_.Advance(time);
+    ASSERT_TRUE(retention_.value().Tidy().ok());
+  }
+
+  std::optional<AuditRetention> retention_;
+  std::optional<AuditFile> file_;
+};
+
+TEST_F(AuditClockJumpTest, NoJumpDeletesAFileAndEachStillGoesAtItsAge) {
+  Start();
+  Rotate();
+  for (const bool restarts : {false, true}) {
+    for (const Duration jump : {2 * kOneYear, -4 * kOneYear, 2 * kOneYear}) {
+      const std::size_t before = List().size();
+      Pass(kOneDay);
+      clock_.wall += jump;
+      if (restarts) {
+        Start();
+      }
+      Rotate();
+      EXPECT_EQ(List().size(), before + 1);
+    }
+  }
+  Pass(4 * kOneDay);
+  for (std::size_t left = 7; left > 0; --left) {
+    EXPECT_EQ(List().size(), left + 1);
+    Pass(kOneDay);
+  }
+  EXPECT_EQ(List(), Names{"log"});
+}
+
+TEST_F(AuditClockJumpTest, TheSizeLimitTakesTheFileThatWasRotatedFirstWhateverItsName) {
+  const AuditRotation room_for_two{.file_bytes = 1, .keep_bytes = 56};
+  for (const Duration shift : {kOneYear, Duration{}, -kOneYear}) {
+    clock_.wall = kNewYear + shift;
+    Start(room_for_two);
+    Rotate();
+  }
+  EXPECT_EQ(List(), (Names{"log", "log.20260101T000000.000Z.gz", "log.20250101T000000.000Z.gz"}));
+}
+
+TEST_F(AuditClockJumpTest, AClockThatRepeatsATimeOverwritesNoFile) {
+  for (int i = 0; i < 2; ++i) {
+    Start();
+    Rotate();
+  }
+  EXPECT_EQ(List(), (Names{"log", "log.20260101T000000.000Z.gz", "log.20260101T000000.001Z.gz"}));
+}
+
+TEST_F(AuditClockJumpTest, FilesWithoutStoredAgesCountBackFromTheNewestOne) {
+  for (const char* day : {"20251201", "20251225", "20251231"}) {
+    std::ofstream(path_ + "." + day + "T000000.000Z.gz") << "x";
+  }
+  clock_.wall += 2 * kOneYear;
+  Start();
+  Rotate();
+  EXPECT_EQ(List(), (Names{"log", "log.20251225T000000.000Z.gz", "log.20251231T000000.000Z.gz",
+                           "log.20280101T000000.000Z.gz"}));
+}
+
+TEST_F(AuditClockJumpTest, DamagedAgesDeleteNothing) {
+  std::ofstream(path_ + ".20200101T000000.000Z.gz") << "x";
+  std::ofstream(HiddenFileBeside(path_, "ages")) << "20200101T000000.000Z 9223372036854775807\n";
+  Start();
+  Rotate();
+  EXPECT_EQ(List().size(), 3U);
 }
 
 }  // namespace

@@ -1,9 +1,12 @@
-"""The audit log tells who did what, rotates on SIGHUP, and like the log holds no capability."""
+"""The audit log tells who did what, rotates on SIGHUP, marks a crash, and like the log holds no capability."""
 
+import json
 import os
+import pathlib
 import signal
 
 from lib import harness
+from lib.cluster import Cluster
 
 
 class Audit(harness.TestCase):
@@ -74,6 +77,75 @@ class Audit(harness.TestCase):
         self.assertFalse(any(line.get("resource") == "after" for line in self.lines(moved)))
         self.assertFalse(any(line.get("resource") == "before" for line in self.lines()))
         self.assertEqual(os.stat(self.audit).st_mode & 0o777, 0o600)
+
+
+class UncleanStop(harness.TestCase):
+    def merge(self, *paths):
+        answer = harness.run("audit", "merge", *paths)
+        self.assertEqual(answer.code, 0, answer)
+        return [json.loads(line) for line in answer.out.splitlines()]
+
+    def story(self, *paths):
+        """The names of the granted locks, and the causes of the gaps between them."""
+        return [line["cause"] if line["kind"] == "gap" else line["resource"] for line in self.merge(*paths)
+                if line["kind"] == "gap" or line["verb"] == "ACQUIRE"]
+
+    def acquire(self, service, name, audit):
+        service.json("acquire", name)
+        harness.wait_until(lambda: f'"resource":"{name}"' in pathlib.Path(audit).read_text(), f"{name} in {audit}")
+
+    def test_a_kill_leaves_a_gap_and_a_stop_does_not(self):
+        os.symlink(self.path("target"), self.path("link"))
+        for name in ("file", "link"):
+            with self.subTest(name):
+                audit = self.path(name)
+                server = self.server("--audit-log", audit, name=f"{name}-data")
+                self.acquire(server, "a", audit)
+                server.restart()
+                self.acquire(server, "b", audit)
+                self.assertEqual(server.stop(), 0)
+                server.start()
+                self.acquire(server, "c", audit)
+                self.assertEqual(self.story(audit), ["a", "UNCLEAN_STOP", "b", "c"])
+
+    def test_what_a_power_cut_leaves_can_be_merged_before_and_after_the_next_start(self):
+        line = b'{"time":"2026-01-01T00:00:00.000Z","kind":"denied","verb":"Break"}\n'
+        for number, tail in enumerate((line[:30], bytes(5000), line[:30] + bytes(4096) + line[9:] + line + line[:9])):
+            with self.subTest(number):
+                audit = self.path(f"audit-{number}")
+                server = self.server("--audit-log", audit, name=f"data-{number}")
+                self.acquire(server, "a", audit)
+                server.kill()
+                with open(audit, "ab") as file:
+                    file.write(tail)
+                self.assertEqual(self.story(audit), ["a"])
+                server.start()
+                self.acquire(server, "b", audit)
+                self.assertEqual(self.story(audit), ["a", "UNCLEAN_STOP", "b"])
+
+    def test_a_gap_keeps_its_place_if_the_clock_went_back(self):
+        lines = [{"time": "2031-01-01T00:00:00.000Z", "kind": "command", "index": 1},
+                 {"time": "2026-01-01T00:00:00.000Z", "kind": "gap", "cause": "UNCLEAN_STOP", "dropped": 9},
+                 {"time": "2026-01-01T00:00:01.000Z", "kind": "command", "index": 5}]
+        pathlib.Path(self.path("audit")).write_text("".join(json.dumps(line) + "\n" for line in lines))
+        self.assertEqual(self.merge(self.path("audit")), lines)
+
+    def test_a_killed_node_marks_its_log_and_the_others_have_its_lines(self):
+        cluster = Cluster()
+        self.addCleanup(cluster.close)
+        logs = [self.path(f"audit-{number}") for number in range(3)]
+        for node, log in zip(cluster.nodes, logs):
+            node.stop()
+            node.words = (*node.words, "--audit-log", log)
+            node.start()
+            harness.wait_until(cluster._has_formed, cluster.logged)
+        killed = cluster.wait_leader()
+        self.acquire(cluster, "a", logs[killed])
+        cluster.nodes[killed].kill()
+        self.acquire(cluster, "b", logs[cluster.wait_leader(but=killed)])
+        cluster.nodes[killed].start()
+        harness.wait_audit(logs[killed], lambda line: line["kind"] == "gap", "the gap")
+        self.assertEqual(self.story(*logs), ["a", "UNCLEAN_STOP", "b"])
 
 
 if __name__ == "__main__":

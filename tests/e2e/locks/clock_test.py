@@ -4,6 +4,7 @@ clock goes on while a machine is suspended: what that ends for a client is over 
 import datetime
 import json
 import os
+import pathlib
 import shutil
 import signal
 import struct
@@ -11,9 +12,11 @@ import subprocess
 import time
 
 from lib import harness
+from lib.cluster import Cluster
 
 SHIM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "wall_clock_shim.c")
 HOUR = 3600
+YEAR = 365 * 24 * HOUR
 
 
 class Clock(harness.TestCase):
@@ -120,6 +123,63 @@ class Clock(harness.TestCase):
                 self.assertGreater(self.wall_of_server(holdfast), HOUR - 60)  # the shim works
         holdfast.restart()
         self.assertEqual(holdfast.json("describe", "a")["holder"]["lease_fp"], lease["lease_fp"])
+
+    def assert_times_are_off_by(self, shift, service, audit):
+        name = f"probe/{os.urandom(4).hex()}"
+        grant = service.json("acquire", name)
+        line, = harness.wait_audit(audit, lambda line: line.get("resource") == name, "the grant")
+        for text in (grant["expires_at"], line["time"], service.json("describe", name)["holder"]["since"]):
+            self.assertAlmostEqual(datetime.datetime.fromisoformat(text).timestamp(), time.time() + shift, delta=600)
+
+    def test_times_follow_a_corrected_clock(self):
+        audit = self.path("audit")
+        holdfast = self.server("--audit-log", audit, env=self.env())
+        for restarts in (False, True):
+            for shift in (YEAR, 0, -YEAR, 0):
+                if restarts:
+                    holdfast.stop()
+                self.jump(shift)
+                if restarts:
+                    holdfast.start()
+                self.assert_times_are_off_by(shift, holdfast, audit)
+
+    def test_times_follow_the_clock_of_the_next_leader(self):
+        cluster = Cluster()
+        self.addCleanup(cluster.close)
+        for number, node in enumerate(cluster.nodes):
+            node.stop()
+            node.words, node.env = (*node.words, "--audit-log", self.path(f"audit-{number}")), self.env()
+            node.start()
+            harness.wait_until(cluster._has_formed, cluster.logged)
+        cluster.json("feature-level", "8", "--timeout", "20s")
+        first = cluster.wait_leader()
+        self.jump(YEAR)
+        self.assert_times_are_off_by(YEAR, cluster, self.path(f"audit-{first}"))
+        cluster.nodes[first].kill()
+        self.jump(0)
+        self.assert_times_are_off_by(0, cluster, self.path(f"audit-{cluster.wait_leader(but=first)}"))
+
+    def test_no_jump_deletes_an_audit_file(self):
+        logs = pathlib.Path(self.path("logs"))
+        logs.mkdir()
+        holdfast = self.server("--audit-log", str(logs / "audit"), "--set", "audit_file_bytes=32MiB",
+                               "--set", "audit_keep_for=365d", env=self.env())
+        holdfast.json("acquire", "payroll")
+        harness.wait_audit(logs / "audit", lambda line: line.get("resource") == "payroll", "the grant")
+        kept = set()
+        for years, restarts in ((2, False), (-2, False), (0, False), (3, True), (-3, True), (4, True)):
+            if restarts:
+                holdfast.kill()
+            self.jump(years * YEAR)
+            if restarts:
+                holdfast.start()
+            holdfast.json("acquire", f"at/{years}")
+            # Each jump ends the day, so the file is rotated. The pass that compresses it also deletes old files.
+            harness.wait_until(lambda: set(logs.glob("audit.*.gz")) - kept, "a new file")
+            before, kept = kept, set(logs.glob("audit.*.gz"))
+            self.assertLessEqual(before, kept)
+        holdfast.stop()
+        self.assertIn("payroll", harness.run("audit", "merge", *map(str, logs.glob("audit*"))).out)
 
     def test_jumps_on_the_holder(self):
         holdfast = self.server()
