@@ -137,8 +137,6 @@ class Contract(Refusals):
             self.write(token, "B")
             for lower in token - 1, 9:
                 self.assert_stale(lower, token, "B")
-        self.crash()
-        self.assert_stale(LARGEST - 1, LARGEST, "B")
         self.write(LARGEST, "equal")
 
     def test_kill_and_restart(self):
@@ -240,6 +238,11 @@ class PatternContract(Contract):
         for name in escaped(self.lock), digest(self.lock):
             with self.refused("FENCE_STALE"):
                 self.put(f"41@{name}", "late")
+
+    def test_largest_token_survives_a_crash(self):
+        self.write(LARGEST, "B")
+        self.crash()
+        self.assert_stale(LARGEST - 1, LARGEST, "B")
 
     def test_highest_released_spelling_counts(self):
         for tokens in (42, 7, 8), (7, 42, 8), (7, 8, 42):
