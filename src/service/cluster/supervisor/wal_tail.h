@@ -1,29 +1,20 @@
 // etcd syncs each entry, but records that it is committed only with the next one, and
 // --force-new-cluster drops what is not recorded as committed. After a power cut, a recovery would
-// thus lose the last acknowledged write, although the survivor's disk has it.
+// thus lose the last acknowledged writes, although the survivor's disk has them.
 #pragma once
 
-#include <cstddef>
 #include <filesystem>
-#include <optional>
-#include <string>
-#include <string_view>
 
 #include "holdfast/result.h"
 
 namespace holdfast::cluster {
 
-struct WalAppend {
-  std::size_t offset = 0;
-  std::string bytes;
-};
-
-// Takes the newest WAL file of etcd 3.5, and returns the record that marks all its entries as
-// committed. The outcome of the others was unknown to their clients, so a recovery may keep them.
-// Returns nothing if that is not needed, or if the file is damaged, which etcd must judge.
-std::optional<WalAppend> PlanCommitOfTail(std::string_view wal);
-
-// `folder` is the WAL directory in a private copy of the member's data.
+// Marks all entries in a WAL of etcd 3.5 as committed. Those that were not had an unknown outcome
+// for their clients, so a recovery may keep them. A torn last record is removed, because it was
+// never synced. `folder` must be in a private copy of the member's data.
+//
+// Any other defect may hide acknowledged entries, which etcd would often drop without an error. It
+// gives kCorrupt and changes nothing. With `accept_damage`, the WAL is cut off there instead.
 Status CommitWalTail(const std::filesystem::path& folder, bool accept_damage);
 
 }  // namespace holdfast::cluster
