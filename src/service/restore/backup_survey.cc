@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <optional>
 #include <utility>
@@ -35,6 +36,13 @@ bool IsSamePath(const std::string& a, const std::string& b) {
 // count.
 bool MayBePlanted(const struct stat& folder, const struct stat& file) {
   return (folder.st_mode & S_IWOTH) != 0 && file.st_uid != 0 && file.st_uid != geteuid();
+}
+
+// The file may be another program's lock file, for whose lock storage::File would wait.
+bool BeginsLikeBackup(const std::string& path) {
+  std::string start(journal::kBackupMagic.size(), '\0');
+  return std::ifstream(path).read(start.data(), std::ssize(start)) &&
+         start == journal::kBackupMagic;
 }
 
 bool HasService(const Candidates& candidates, const Id128& log_id) {
@@ -169,12 +177,6 @@ class Survey {
     std::string path;
     core::StateFacts facts;
   };
-
-  bool BeginsLikeBackup(const std::string& path) {
-    const auto file = files_.Open(path, true);
-    const auto start = file.ok() ? (*file)->ReadAt(0, journal::kBackupMagic.size()) : file.error();
-    return start.ok() && *start == journal::kBackupMagic;
-  }
 
   storage::PosixFileSystem files_;
   Findings findings_;
