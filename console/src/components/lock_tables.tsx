@@ -167,9 +167,9 @@ export const lockColumns = {
   },
   token: {
     title: "Token",
-    width: 8,
+    width: 8.5,
     numeric: true,
-    cell: ifHeld((holder) => <span class="mono">{holder.fencing_token}</span>),
+    cell: ifHeld((holder) => <span class="mono fencing-token">{holder.fencing_token}</span>),
   },
   queue: {
     title: "Waiting",

@@ -15,7 +15,7 @@ const columns: Column<Lock>[] = [
   { title: "Value", cell: (lock) => <Text mono value={lock.value} /> },
   { ...lockColumns.age, title: "Leading for" },
   lockColumns.lease,
-  { ...lockColumns.token, width: 7 },
+  lockColumns.token,
   { ...lockColumns.queue, title: "Candidates", width: 6.5 },
 ];
 

@@ -61,9 +61,9 @@ const columns: Column<Holder>[] = [
   },
   {
     title: "Token",
-    width: 6,
+    width: 8.5,
     numeric: true,
-    cell: (holder) => <span class="mono">{holder.fencing_token}</span>,
+    cell: (holder) => <span class="mono fencing-token">{holder.fencing_token}</span>,
   },
   {
     title: "Held for",

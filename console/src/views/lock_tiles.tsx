@@ -36,7 +36,7 @@ function ExclusiveTiles({ lock }: { lock: LockDescription }) {
       </Tile>
       <LeaseTile lock={lock} />
       <Tile label="Fencing token" hint={holder && "It rises with each grant"}>
-        {holder?.fencing_token ?? NONE}
+        <span class="fencing-token">{holder?.fencing_token ?? NONE}</span>
       </Tile>
     </>
   );

@@ -1,7 +1,7 @@
 """The console's login and actions on a single server that has identities."""
 
 import browser
-from lib import harness
+from lib import harness, large_tokens
 
 
 class Admin(browser.TestCase):
@@ -22,6 +22,9 @@ class Admin(browser.TestCase):
         self.browse("identities", self.settings)
 
     def test_shared_locks(self):
+        with open(self.path("root.token"), "w", encoding="ascii") as file:
+            file.write(browser.TOKENS["root"])
+        large_tokens.raise_floor(self, self.node, large_tokens.FLOOR, "--token-file", file.name)
         self.browse("shared", self.settings)
 
 

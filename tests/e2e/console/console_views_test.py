@@ -4,7 +4,7 @@ import os
 import shutil
 
 import browser
-from lib import agents, harness
+from lib import agents, harness, large_tokens
 
 
 class Views(browser.TestCase, agents.TestCase):
@@ -19,6 +19,7 @@ class Views(browser.TestCase, agents.TestCase):
         os.chmod(key, 0o600)
         gossip = f"127.0.0.1:{harness.free_port()}"
         server = self.server("--set", f"gossip.listen={gossip}", "--set", f"gossip.key_file={key}")
+        large_tokens.raise_floor(self, server)
         agent = self.agent(server.address, "--gossip", f"127.0.0.1:{harness.free_port()}",
                            "--gossip-key-file", key, "--gossip-join", gossip)
 

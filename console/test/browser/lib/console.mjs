@@ -123,6 +123,27 @@ async function accessibilityViolations(page) {
   );
 }
 
+/** Returns the long numbers, such as fencing tokens, that wrap or leave their cell or tile. */
+function brokenNumbers() {
+  const broken = [];
+  const texts = document.createTreeWalker(document.body, window.NodeFilter.SHOW_TEXT);
+  while (texts.nextNode()) {
+    const text = texts.currentNode;
+    const number = /\b\d{14,16}\b/.exec(text.data);
+    if (number) {
+      const range = document.createRange();
+      range.setStart(text, number.index);
+      range.setEnd(text, number.index + number[0].length);
+      const [line, next] = range.getClientRects();
+      const box = text.parentElement.closest("td, .tile, body").getBoundingClientRect();
+      if (next || (line && (line.left < box.left || line.right > box.right))) {
+        broken.push(text.data);
+      }
+    }
+  }
+  return broken;
+}
+
 /**
  * Checks the page's accessibility in light and dark mode, and that it fits a wide and a narrow
  * window. With CONSOLE_SHOTS, it saves a screenshot of all four combinations in that folder.
@@ -140,6 +161,7 @@ export async function checkLook(page, name) {
         const path = join(process.env.CONSOLE_SHOTS, `${name}-${colorScheme}-${size}.png`);
         await page.screenshot({ path, fullPage: true });
       }
+      assert.deepEqual(await page.evaluate(brokenNumbers), [], `${name} in a ${size} window`);
     }
     assert.deepEqual(await accessibilityViolations(page), [], `${name} in ${colorScheme} mode`);
   }
