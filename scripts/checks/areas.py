@@ -47,9 +47,12 @@ AREAS = (
     Area("the sample stock files", r"examples/stock/", "e2e.orders_csv"),
     Area("the client libraries", r"clients/|examples/|scripts/(wire|generate_wire)",
          "e2e.conformance e2e.client_ e2e.deployed_faults e2e.examples e2e.openapi e2e.guards_shared", "clients"),
+    Area("restores", r"src/(service/(restore/|server/(new_log|revocation_))|programs/holdfast/restore_)",
+         "e2e.(lost_(server|cluster)|restore|chaos_restores)$ e2e.(directory|cluster_recover|own_etcd_recovery)$",
+         "locks regions"),
     Area("unattended operation", r"src/service/(server/(api_cert|backup_|disk_|machine_)|observe/audit)|"
          r"src/programs/holdfast/(audit|replace_ca)_|tests/e2e/cluster/soak",
-         "e2e.(unattended|live_files|cluster_day_two)$ e2e.own_etcd_(unattended|replace_ca|soak)", "locks"),
+         "e2e.(unattended|lost_server|live_files|cluster_day_two)$ e2e.own_etcd_(unattended|replace_ca|soak)", "locks"),
     Area("backups over the API", r"src/.*(/backup_|_backup)", "e2e.(cluster_backup_api|rights_paths|chaos_restores)$",
          "locks"),
     Area("the C++ client", r"src/client/", "integration_library e2e.conformance_cpp e2e.(lock|terminal|library)$ "
@@ -62,8 +65,8 @@ AREAS = (
          "e2e.(quota|central|limiter|agent$) quota_sim sim.mixed", "quota"),
     Area("regions", r"src/(service/(core/domains|region)|tools/demo/regions)/",
          "e2e.(.*_)?regions cluster sim.(regions|mixed)", "regions"),
-    Area("Redis locks", r"src/service/(redis_locks|core/keys|front/resp)/", "e2e.(resp|redis|redlock|scripts|large_tokens)",
-         "fencing locks"),
+    Area("Redis locks", r"src/service/(redis_locks|core/keys|front/resp)/",
+         "e2e.(resp|redis|redlock|scripts|large_tokens)", "fencing locks"),
     Area("Kubernetes Leases", r"src/service/(core/)?kubernetes/", "e2e.kubernetes", "fencing"),
     Area("the supervisor", r"src/(service/cluster/|programs/holdfast/(cluster|bootstrap)_)",
          "e2e.own_etcd e2e.manual_(cluster|secure_setup)$ e2e.(chart_(founding|rollouts)|tarball)", "locks"),
@@ -81,7 +84,7 @@ AREAS = (
          "e2e.(.*identities|rights_paths)$", "locks"),
     Area("searches", r"src/service/core/inspection/", "e2e.inspection", "console locks"),
     Area("recovery", r"src/service/core/recovery/",
-         "e2e.(restore|cluster_recover|cluster_went_back|chaos_restores)$ sim.mixed", EVERYTHING),
+         "e2e.(restore|lost_(server|cluster)|cluster_(recover|went_back)|chaos_restores)$ sim.mixed", EVERYTHING),
     Area("the lock core", r"src/service/(core|engine)/",
          "integration_(server|library) e2e.(verbs|verify|restore|cluster|request_id|clock|vanished)$ sim.mixed "
          "sim.(traces|planted|seeds) e2e.faults e2e.cluster_faults_locks scenario model$ trial_part", EVERYTHING),
