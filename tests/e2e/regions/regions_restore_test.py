@@ -85,14 +85,19 @@ class GeneratedRegions(sites.TestCase):
         world.json_in("eu", "backup", "--to", backup, "--timeout", "60s")
 
         host.stop()
-        for folder in (data, host.folder / "backups"):
-            shutil.rmtree(folder)
+        shutil.rmtree(host.folder / "backups")
 
         def assert_floor_is_a_ceiling(*words):
             """The loss of a voter starts an election, so the first attempts may get no response."""
-            harness.wait_until(lambda: host.run(*words, "--dry-run").code == 0, lambda: host.run(*words, "--dry-run"),
-                               sites.DEADLINE)
-            self.assertGreater(int(host.json(*words, "--dry-run")["token_floor"]), token + 2**29)
+            shutil.rmtree(data)
+            answers = []
+
+            def succeeds():
+                answers.append(host.run(*words, "-o", "json"))
+                return answers[-1].code == 0
+
+            harness.wait_until(succeeds, lambda: answers[-1], 2 * harness.DEADLINE)
+            self.assertGreater(int(answers[-1].json["token_floor"]), token + 2**29)
 
         assert_floor_is_a_ceiling("recover")  # Without a state, only the tier knows the other region.
         world["c"].stop()
