@@ -159,13 +159,13 @@ class Run:
     def _rebuild(self, first, lost, *words):
         """Destroys the machines `lost`, and begins a new cluster with a command on the machine `first`."""
         self._finish_verify()
-        self.highest_token = self._observe_token() + 1_000_000
+        self._observe_token()
         self.cluster.cut_power()
         for host in lost:
             host.wipe()
             host.copy_folder()
         first.plug_in()
-        first.json(*words, "--token-floor", str(self.highest_token))
+        first.json(*words)
         self.recovered = True
         for host in self.hosts:
             host.start()
@@ -174,7 +174,7 @@ class Run:
         assert refusal["outcome"] == "GRANTS_BLOCKED", refusal
         self.cluster.json("namespace", "unblock", "--all", "--reason", "all clients have stopped")
         token = self.cluster.token("above-the-floor")
-        assert token > self.highest_token, f"token {token} is not above the floor {self.highest_token}"
+        assert token > self.highest_token, f"token {token} was granted after {self.highest_token}"
         self._start_verify()
 
     def backup(self):

@@ -55,7 +55,7 @@ class Case(agents.TestCase):
     def assert_restores(self, facts=None, token_file=None):
         """Restores the file as a single server, and removes it. `token_file` is that of the facts' owner `admin`."""
         directory = tempfile.mkdtemp(dir=self.folder)
-        answer = harness.run("restore", self.file, directory, "--token-floor", "100000000")
+        answer = harness.run("restore", self.file, directory)
         self.assertEqual(answer.code, 0, answer)
         self.file.unlink()
         if facts:

@@ -149,8 +149,6 @@ class NodeRemove(DayTwo):
 
 
 class BackupAndRestore(DayTwo):
-    FLOOR = 5_000_000
-
     def test_a_cluster_goes_on_over_a_new_etcd(self) -> None:
         old = self.cluster(*ageing.SETTINGS)
         facts = ageing.age(old, redis=False)
@@ -169,21 +167,15 @@ class BackupAndRestore(DayTwo):
             self.assertGreaterEqual(done.json["last_index"], 1, done)
         loaded = load.wait()
         self.assertEqual(0, loaded.code, loaded)
+        seen = int(old.json("acquire", "last")["fencing_token"])
         for node in old.nodes:
             node.kill()
 
         backup = self.path(f"{leader}.backup")
-        seen = int(elsewhere["fencing_token"])
 
         def begin(new_etcd: str, directory: str) -> None:
-            words = ("restore", backup, directory, "--etcd", new_etcd, "-o", "json")
-            error = self.assert_error(harness.run(*words), 64)
-            self.assertIn("token", error["field"])
-            error = self.assert_error(harness.run(*words, "--token-floor", str(seen - 1)), 64)
-            self.assertIn("token", error["field"])
-            done = harness.run(*words, "--token-floor", str(self.FLOOR), timeout=PATIENCE)
+            done = harness.run("restore", backup, directory, "--etcd", new_etcd, timeout=PATIENCE)
             self.assertEqual(0, done.code, done)
-            self.assertEqual(self.FLOOR, int(done.json["token_floor"]))
 
         new = self.continued(begin)
         for number, lease in enumerate(held):
@@ -201,22 +193,19 @@ class BackupAndRestore(DayTwo):
             answer = new.run("acquire", "new", "-o", "json")
             return answer.json if answer.code == 0 else None
         answer = harness.wait_until(granted, lambda: f"a grant\n{new.logged()}", PATIENCE)
-        self.assertGreater(int(answer["fencing_token"]), self.FLOOR)
+        self.assertGreater(int(answer["fencing_token"]), seen)
         facts.check(new, recovered=True)
         facts.check_backup(self.path(f"{(leader + 1) % 3}.backup"))
 
-    def test_a_floor_below_the_backup_of_a_server_is_refused(self) -> None:
+    def test_a_floor_below_the_backup_of_a_server_is_raised(self) -> None:
         holdfast = self.server(*ageing.SETTINGS)
         ageing.age(holdfast)
         tokens = [int(holdfast.json("acquire", f"held/{i}")["fencing_token"]) for i in range(3)]
         backup, restored = self.path("backup"), self.path("restored")
         self.assertEqual(0, harness.run("backup", holdfast.data_dir, backup).code)
-        low = harness.run("restore", backup, restored, "--token-floor", str(tokens[-1] - 1), "-o", "json")
-        error = self.assert_error(low, 64, contains=str(tokens[-1]))
-        self.assertIn("token", error["field"])
-        self.assertFalse(os.path.exists(restored))
-        done = harness.run("restore", backup, restored, "--token-floor", str(tokens[-1]), "-o", "json")
+        done = harness.run("restore", backup, restored, "--token-floor", str(tokens[-1] - 1), "-o", "json")
         self.assertEqual(0, done.code, done)
+        self.assertGreater(int(done.json["token_floor"]), tokens[-1])
 
 
 class Migrate(DayTwo):

@@ -55,12 +55,15 @@ class RecoverTest(Overlapping, harness.TestCase):
         for node in self.cluster.nodes:
             shutil.rmtree(node.data_dir)
             os.mkdir(node.data_dir)
-        self.assert_error(self.recover(code=64), 64, field="block")
-        done = self.recover("--block", "5s").json
+        done = self.recover().json
+        # Nothing knows the old policies, so the block is as long as any default policy allows.
+        self.assertGreaterEqual(done["blocked_ms"], 7 * 86_400_000)
         self.assertEqual(done["state_index"], 0)
         self.assertGreater(int(done["token_floor"]), token)
         self.start_all()
-        self.granted_above(token)
+        self.assertEqual(self.cluster.json("acquire", "after", code=75)["outcome"], "GRANTS_BLOCKED")
+        self.cluster.json("namespace", "unblock", "--all", "--reason", "the old holders are gone")
+        self.assertGreater(int(self.cluster.json("acquire", "after")["fencing_token"]), token)
 
     def test_the_directory_of_the_leader_is_the_state_to_go_on_with(self):
         self.assert_recovers_from(self.cluster.nodes[self.cluster.wait_leader()])
@@ -85,16 +88,14 @@ class RecoverTest(Overlapping, harness.TestCase):
         held = self.cluster.json("acquire", "held", "--ttl", "3s")
         self.stop_all()
         self.cluster.etcd.replace()
-        self.assert_error(self.recover("--block", "5s", code=64), 64, field="token_floor")
         node = self.cluster.nodes[0]
         node.start(ready=False)
         harness.wait_until(lambda: (self.cluster.status(0) or {}).get("role") == "failed",
                            lambda: f"the node refuses\n{node.logged()}")
         node.kill()
-        self.recover("--block", "5s", "--token-floor", "123456789")
+        self.recover("--block", "5s")
         self.start_all()
-        self.granted_above(123456789)
-        self.assertGreater(123456789, int(held["fencing_token"]))
+        self.granted_above(int(held["fencing_token"]))
 
 
 if __name__ == "__main__":

@@ -65,12 +65,9 @@ class WentBack(unittest.TestCase):
             self.assertIn(answer.code, REFUSED_OR_UNKNOWN, answer)
 
     def recover(self) -> None:
-        """Recovers as the manual describes. Tokens continue above the floor."""
+        """Recovers as the manual describes. Tokens continue above all earlier ones."""
         self.kill_nodes()
-        words = ("recover", "--etcd", ",".join(self.etcd.clients), "--block", "1s")
-        refused = harness.run(*words)
-        self.assertEqual((64, True), (refused.code, "token_floor" in refused.err), refused)
-        done = harness.run(*words, "--token-floor", str(self.token))
+        done = harness.run("recover", "--etcd", ",".join(self.etcd.clients), "--block", "1s")
         self.assertEqual(0, done.code, done)
         for node in self.nodes:
             shutil.rmtree(node.data_dir)

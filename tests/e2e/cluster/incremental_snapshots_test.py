@@ -29,7 +29,7 @@ class IncrementalSnapshots(harness.TestCase):
         backup, restored = self.path("backup"), self.path("restored")
         made = harness.run("backup", *source, backup)
         self.assertEqual(0, made.code, made)
-        done = harness.run("restore", backup, restored, "--token-floor", "100000000000")
+        done = harness.run("restore", backup, restored)
         self.assertEqual(0, done.code, done)
         self.assertEqual([], list(pathlib.Path(restored).glob("extent-*")))
         verified = harness.run("journal", "verify", restored)

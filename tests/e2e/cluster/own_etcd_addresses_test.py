@@ -50,7 +50,7 @@ class Addresses(machines.TestCase):
             cluster[new].copy_folder(f"{name}.example")
             cluster[new].start()
         cluster["d"].wait_logged("the cluster knows this machine by another address")
-        done = cluster["d"].run("recover", "--token-floor", "1000000")
+        done = cluster["d"].run("recover")
         self.assertEqual(done.code, 0, done)
         self.assertEqual([row["address"] for row in cluster.wait_healthy().values()],
                          [f"{new}.example:7420" for _, new, _ in moves])
@@ -63,7 +63,7 @@ class Addresses(machines.TestCase):
         survivor.kill()
         for name in "abc":
             cluster[name].power_off()
-        done = survivor.run("recover", "--token-floor", "1000000")
+        done = survivor.run("recover")
         self.assertEqual(done.code, 0, done)
         survivor.start()
         names = cluster.json("namespace", "list", "--endpoints", survivor.name, "--timeout", "60s")["namespaces"]

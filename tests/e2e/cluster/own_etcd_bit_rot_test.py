@@ -47,10 +47,10 @@ class BitRot(machines.TestCase):
         survivor = cluster.by_role()[0]
         self.damage_new_entry(cluster, survivor)
         cluster.cut_power()
-        refused = survivor.run("recover", "--token-floor", "1000000")
+        refused = survivor.run("recover")
         self.assertNotEqual(refused.code, 0)
         self.assertIn("copy of the log is damaged after entry", refused.err)
-        survivor.json("recover", "--token-floor", "1000000", "--accept-damage")
+        survivor.json("recover", "--accept-damage")
         survivor.start()
         facts.check(cluster, recovered=True)
 

@@ -83,7 +83,7 @@ class Damage(machines.TestCase):
         for host in others:
             host.stop()
         self.damage(last, garble, "log-id", "cluster.json")
-        done = last.run("recover", "--token-floor", "1000000")
+        done = last.run("recover")
         self.assertEqual(done.code, 0, done)
         for host in others:
             host.start()

@@ -5,9 +5,11 @@ import subprocess
 
 from lib import cluster as external
 from lib import ageing, harness, machines
+from lib.wall_clock import WallClockShim
 
 USAGE, UNAVAILABLE, NOT_ACQUIRED = 64, 69, 75
-FLOOR = 1_000_000
+# This is above the clock until 2057.
+HIGH_FLOOR = 10**15
 
 
 class Recovery(machines.TestCase):
@@ -23,7 +25,7 @@ class Recovery(machines.TestCase):
         cluster.json("namespace", "create", "before")
         survivor = cluster["c"]
         old_log = (survivor.folder / "data/log-id").read_text()
-        self.assert_error(survivor.run("recover", "--token-floor", str(FLOOR), "-o", "json"), UNAVAILABLE,
+        self.assert_error(survivor.run("recover", "-o", "json"), UNAVAILABLE,
                           contains="still belongs to a cluster with a quorum")
         harness.wait_until(lambda: "before" in cluster.run("namespace", "list", "--endpoints", "c.example").out, "c")
 
@@ -37,8 +39,7 @@ class Recovery(machines.TestCase):
         cluster["a"].wait_logged("cannot join the cluster of c.example until it has a quorum; if most machines "
                                  "have lost their disks, run `holdfast recover`")
         self.assert_error(cluster.run("cluster", "replace", "a.example", "-o", "json"), UNAVAILABLE, contains="quorum")
-        self.assert_error(survivor.run("recover", "-o", "json"), USAGE, field="--token-floor")
-        self.assert_error(cluster["a"].run("recover", "--token-floor", "5", "--block", "1h", "-o", "json"), UNAVAILABLE,
+        self.assert_error(cluster["a"].run("recover", "-o", "json"), UNAVAILABLE,
                           contains="this machine has no data, but c.example has")
         single = self.server()
         single.stop()
@@ -47,31 +48,33 @@ class Recovery(machines.TestCase):
 
         # An interrupted recovery changes nothing, and the supervisor carries on.
         record = (survivor.folder / "data/cluster.json").read_text()
-        with subprocess.Popen([*survivor.enter, harness.BINARY, "recover", "--config", survivor.config, "--token-floor",
-                               str(FLOOR)]) as first:
+        with subprocess.Popen([*survivor.enter, harness.BINARY, "recover", "--config", survivor.config]) as first:
             harness.wait_until((survivor.folder / "data/recovering/etcd.log").exists, "the private etcd")
             first.kill()
         harness.wait_until(lambda: "etcd" in survivor.children(), "the old member")
         self.assertEqual((survivor.folder / "data/cluster.json").read_text(), record)
 
-        done = survivor.run("recover", "--token-floor", str(FLOOR), "-o", "json")
+        done = survivor.run("recover", "-o", "json")
         self.assertEqual(done.code, 0, done)
         self.assertNotEqual(done.json["log_id"], old_log)
-        self.assertIn("revoked token", done.json["access"])
+        self.assertIn("may be missing", done.json["access"])
         self.assertEqual([row["name"] for row in done.json["identities"]], ["aged"])
         cluster.wait_healthy()
         names = [row["namespace"] for row in cluster.json("namespace", "list")["namespaces"]]
         self.assertEqual(("before" in names, "after" in names), (True, False))
         self.assertEqual(cluster.json("acquire", "unseen", code=NOT_ACQUIRED)["outcome"], "GRANTS_BLOCKED")
         facts.check(cluster, recovered=True)
-        self.assert_blocked_then_above(cluster, max(FLOOR, unseen))
+        self.assert_blocked_then_above(cluster, unseen)
 
     def test_machines_of_the_old_cluster_give_way_when_they_return(self):
         cluster, facts = self.aged_cluster()
         leader, *standbys = cluster.by_role()
         leader.power_off()
+        # A request that a standby has passed on to the old leader would have an unknown outcome.
+        harness.wait_until(lambda: cluster.leader() != leader.name, "another leader")
         cluster.json("namespace", "create", "lost", "--timeout", "30s")
-        self.assertEqual(leader.run("recover", "--token-floor", str(FLOOR)).code, 0)
+        last = cluster.token("lost")
+        self.assertEqual(leader.run("recover").code, 0)
         # The two others still serve the old log when they meet the recovered machine.
         leader.start()
         cluster.wait_healthy()
@@ -79,17 +82,21 @@ class Recovery(machines.TestCase):
             self.assertEqual(len(list(host.folder.glob("data/before-recovery-*/etcd"))), 1)
         self.assertNotIn("lost", cluster.run("namespace", "list").out)
         facts.check(cluster, recovered=True)
-        self.assert_blocked_then_above(cluster, FLOOR)
+        self.assert_blocked_then_above(cluster, last)
 
     def test_a_machine_that_has_seen_tokens_above_the_floor_refuses_to_join(self):
         cluster, _ = self.aged_cluster()
         cluster["c"].power_off()
         leader = cluster[harness.wait_until(lambda: cluster.leader() != "c.example" and cluster.leader(), "a leader")]
         last = [cluster.token("before") for _ in range(3)][-1]
-        shutil.rmtree(cluster["c"].folder / "data")
-        self.assertEqual(cluster["c"].run("recover", "--token-floor", "1", "--block", "1h").code, 0)
+        for folder in ("data", "backups"):
+            shutil.rmtree(cluster["c"].folder / folder, ignore_errors=True)
+        clock = WallClockShim(self)
+        clock.shift(-3600)  # Nothing is left that could show how slow this clock is.
+        done = cluster["c"].run("recover", "-o", "json", prefix=("env", *map("=".join, clock.env.items())))
+        self.assertEqual(done.code, 0, done)
         cluster["c"].start()
-        leader.wait_logged(f"recovered with the token floor 1, but this machine has seen token {last}")
+        leader.wait_logged(f"with the token floor {done.json['token_floor']}, but this machine has seen token {last}")
         self.assertEqual(leader.children(), {})
 
     def test_restores_a_backup_after_all_machines_are_lost(self):
@@ -98,31 +105,33 @@ class Recovery(machines.TestCase):
         backup = self.path("cluster.hfb")
         leader = cluster[cluster.leader()]
         leader.json("backup", str(leader.data), backup)
+        last = cluster.token("after-the-backup")
         for name in "abc":
             cluster[name].wipe()
         cluster.deploy("ac")
         cluster["b"].copy_folder()
         cluster["b"].plug_in()
-        done = cluster["b"].run("restore", backup, str(cluster["b"].folder / "data"), "--token-floor", str(FLOOR))
+        done = cluster["b"].run("restore", backup, str(cluster["b"].folder / "data"))
         self.assertEqual(done.code, 0, done)
-        self.assertIn("revoked token", done.out)
+        self.assertIn("may be missing", done.out)
         self.assertRegex(done.out, r"\baged +user\b")
         cluster["b"].start()
         cluster.wait_healthy()
         self.assertIn("payments", cluster.run("namespace", "list").out)
         facts.check(cluster, recovered=True)
-        self.assert_blocked_then_above(cluster, FLOOR)
+        self.assert_blocked_then_above(cluster, last)
 
-        # Without a backup, only the floor is left, and the operator must say how long leases may last.
+        # Without any state, the block covers every default policy. A second recovery keeps the floor of the first.
         for name in "abc":
             cluster[name].power_off()
             shutil.rmtree(cluster[name].folder / "data")
-        self.assert_error(cluster["a"].run("recover", "--token-floor", str(FLOOR), "-o", "json"), USAGE, field="block")
-        self.assertEqual(cluster["a"].run("recover", "--token-floor", str(2 * FLOOR), "--block", "1h").code, 0)
-        again = cluster["a"].run("recover", "--token-floor", "5", "--block", "1h", "-o", "json")
-        self.assertEqual(again.json["token_floor"], str(2 * FLOOR))
+            shutil.rmtree(cluster[name].folder / "backups", ignore_errors=True)
+        first = cluster["a"].json("recover", "--token-floor", str(HIGH_FLOOR))
+        self.assertEqual(int(first["token_floor"]), HIGH_FLOOR)
+        self.assertGreaterEqual(first["blocked_ms"], 7 * 86_400_000)
+        self.assertGreaterEqual(int(cluster["a"].json("recover", "--token-floor", "5")["token_floor"]), HIGH_FLOOR)
         cluster["a"].start()
-        self.assert_blocked_then_above(cluster, 2 * FLOOR)
+        self.assert_blocked_then_above(cluster, HIGH_FLOOR)
 
     def test_moves_a_single_server_with_its_locks(self):
         with ageing.single_server(self.path("single")) as single:
@@ -154,10 +163,7 @@ class Recovery(machines.TestCase):
         self.assertEqual(done.code, 0, done)
         cluster = self.cluster(*machines.AGEING, start=False)
         cluster.deploy("abc")
-        restore = ("restore", backup, str(cluster["a"].folder / "data"), "-o", "json", "--token-floor")
-        self.assert_error(cluster["a"].run(*restore, str(last - 1)), USAGE, contains=f"contains token {last}")
-        done = cluster["a"].run(*restore, str(last))
-        self.assertEqual(done.code, 0, done)
+        cluster["a"].json("restore", backup, str(cluster["a"].data))
         cluster.wait_healthy()
         self.assertEqual(cluster.json("describe", "held")["holder"]["fencing_token"], str(last))
         facts.check(cluster, recovered=True)

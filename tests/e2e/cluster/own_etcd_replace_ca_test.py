@@ -178,9 +178,11 @@ class ReplaceCa(machines.TestCase):
         certificates.served_serial("b.example", 7422, regions["a"].admin / "ca.pem")
         harness.wait_until(lambda: regions["a"].run("doctor").code == 0, lambda: regions["a"].run("doctor"))
 
-        backup = max(regions["a"]["a"].folder.glob("backups/*.hfb"))
-        answer = regions["a"]["a"].run("restore", str(backup), str(regions["a"]["a"].data))
-        self.assertIn("no floor is estimated in a region", answer.err)
+        # A restore reaches the tier and the other region with the new certificates, so it needs no floor.
+        host = regions["a"]["a"]
+        host.stop()
+        self.assertIn("estimated_token_floor", host.json("restore", str(host.folder / "backups"), str(host.data),
+                                                         "--dry-run"))
 
 
 if __name__ == "__main__":

@@ -198,11 +198,11 @@ class Renewal(machines.TestCase):
 
 
 class Restore(machines.TestCase):
-    def test_the_estimate_restores_a_scheduled_backup_and_every_machine_then_takes_another(self):
+    def test_a_scheduled_backup_is_restored_and_every_machine_then_takes_another(self):
         cluster, facts = self.aged_cluster()
 
         def backups(host):
-            return sorted(host.folder.glob("backups/*.hfb"))
+            return sorted(path for path in host.folder.glob("backups/*.hfb") if not path.stem.endswith("-change"))
 
         hosts = cluster.by_role()
         for host in hosts:
@@ -210,18 +210,15 @@ class Restore(machines.TestCase):
         harness.wait_until(lambda: all(len(backups(host)) == 2 for host in hosts), cluster.logged)
         token = cluster.token("after-the-backup")
         cluster.cut_power()
-        restore = ("restore", str(backups(hosts[0])[-1]), str(hosts[0].data))
-        refused = hosts[0].run(*restore, "-o", "json")
-        self.assertEqual(refused.code, 64)
-        self.assertGreater(int(refused.json["estimated_token_floor"]), token)
-        floor = hosts[0].json(*restore, "--token-floor", refused.json["estimated_token_floor"])["token_floor"]
+        floor = int(hosts[0].json("restore", str(backups(hosts[0])[-1]), str(hosts[0].data))["token_floor"])
+        self.assertGreater(floor, token)
         for host in hosts:
             host.start()
         harness.wait_until(lambda: all(len(backups(host)) == 3 for host in hosts), cluster.logged, machines.DEADLINE)
         facts.check(cluster, recovered=True)
         for host in hosts:
-            later = harness.run("restore", str(backups(host)[-1]), self.path(host.name), "-o", "json").json
-            self.assertGreaterEqual(int(later["token_floor"]), int(floor))
+            later = harness.run("restore", str(backups(host)[-1]), self.path(host.name), "--dry-run", "-o", "json").json
+            self.assertGreaterEqual(int(later["contents"]["last_token"]), floor)
 
 
 if __name__ == "__main__":

@@ -2,8 +2,6 @@
 
 from lib import machines
 
-FLOOR = 1_000_000
-
 
 class WholeCopies(machines.TestCase):
     def test_the_leader_survives_alone(self):
@@ -11,12 +9,12 @@ class WholeCopies(machines.TestCase):
         leader, *standbys = cluster.by_role()
         for host in standbys:
             host.wipe()
-        leader.json("recover", "--token-floor", str(FLOOR))
+        leader.json("recover")
         cluster.deploy("".join(host.name[0] for host in standbys))
         cluster.wait_healthy()
         facts.check(cluster, recovered=True)
         cluster.json("namespace", "unblock", "--all", "--reason", "the old holders are gone")
-        self.assertGreater(cluster.token("new"), FLOOR)
+        self.assertGreater(cluster.token("new"), facts.token)
 
     def test_three_of_five_serve_after_a_power_cut_without_the_two_newest_snapshots(self):
         cluster, facts = self.aged_cluster(names="abcde")

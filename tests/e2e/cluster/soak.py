@@ -179,7 +179,7 @@ class Soak:
         facts.check(self.cluster)
         self.cluster.wait_status(lambda status: not status["warnings"], "no warning")
         for host in self.hosts:
-            kept = len(list(host.folder.glob("backups/*.hfb")))
+            kept = sum(not path.stem.endswith("-change") for path in host.folder.glob("backups/*.hfb"))
             assert kept in (7, 8), f"{host.name} has {kept} backups"  # The eighth is about to displace the first.
         facts.check_backup(shutil.copy(self.copies / "last.hfb", self.copies / "restored.hfb"))
         return {"seconds": round(elapsed), "pairs": self.pairs, "kills": self.kills, **self._progress(),

@@ -34,8 +34,8 @@ class Case(inspection.TestCase):
         self.assertEqual(answer.code, 0, answer)
         return answer
 
-    def restore(self, backup, name, floor=1000):
-        self.succeed("restore", backup, self.path(name), "--token-floor", floor)
+    def restore(self, backup, name):
+        self.succeed("restore", backup, self.path(name))
 
     def restore_recording(self, name="data", recording="f121e129-level-1"):
         backup = pathlib.Path(self.path(recording + ".hfb"))
@@ -59,7 +59,7 @@ class NewLog(Case):
         self.succeed("backup", server.data_dir, self.path("backup"))
         self.restore(self.path("backup"), "restored")
         self.assertEqual(level_of(self.server(name="restored")), NEWEST)
-        self.succeed("recover", server.data_dir, "--token-floor", 1000)
+        self.succeed("recover", server.data_dir)
         server.start()
         self.assertEqual(level_of(server), NEWEST)
 
@@ -114,7 +114,7 @@ class OldLog(Case):
 
     def test_it_rises_after_a_recovery(self):
         self.restore_recording()
-        self.succeed("recover", self.path("data"), "--token-floor", 2000)
+        self.succeed("recover", self.path("data"))
         self.assertEqual(level_of(self.server()), NEWEST)
 
     def test_it_rises_after_a_migration(self):
@@ -130,7 +130,7 @@ class OldLog(Case):
 
     def assert_backup_precedes_the_rise(self, backups):
         (backup,) = backups.glob("*.hfb.kept")
-        self.restore(backup, "before", floor=2000)
+        self.restore(backup, "before")
         self.assertEqual(self.levels_in("before"), [PREVIOUS])
         self.assertEqual(self.levels_in("data"), [PREVIOUS, NEWEST])
 

@@ -61,8 +61,8 @@ class LiveFiles(harness.TestCase):
         return json.loads(last), read
 
     def assert_backup_has(self, token, name="backup"):
-        restored, _ = self.run_tool("restore", self.path(name), self.path(name + "-restored"))
-        self.assertGreaterEqual(int(restored["token_floor"]), token)
+        preview, _ = self.run_tool("restore", self.path(name), self.path(name + "-restored"), "--dry-run")
+        self.assertGreaterEqual(int(preview["contents"]["last_token"]), token)
 
     def test_the_journal_of_a_server_is_read_once(self):
         server = self.server("--set", f"segment_bytes={SEGMENT_BYTES}")

@@ -227,7 +227,7 @@ class Durability(Case):
         self.assertEqual(harness.run("backup", self.service.data_dir, self.path("backup")).code, 0)
         self.service.stop()
         self.service.data_dir = self.path("restored")
-        answer = harness.run("restore", self.path("backup"), self.service.data_dir, "--token-floor", "1000")
+        answer = harness.run("restore", self.path("backup"), self.service.data_dir)
         self.assertEqual(answer.code, 0, answer)
         self.service.start()
         for name, grant in grants.items():

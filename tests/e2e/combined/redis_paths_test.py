@@ -146,13 +146,11 @@ class Restore(Case):
         token = self.hand_over("job", url)
         old.kill()
 
-        self.output(harness.BINARY, "restore", self.path("backup"), self.path("new"), "--token-floor", "1000",
-                    "--block", "60h")
-        self.output(harness.BINARY, "restore", self.path("backup"), self.path("other"), "--token-floor", "1000",
-                    "--block", "365d")
+        self.output(harness.BINARY, "restore", self.path("backup"), self.path("new"), "--block", "60h")
+        self.output(harness.BINARY, "restore", self.path("backup"), self.path("other"), "--block", "365d")
         new = self.server("--resp", self.resp, "--http", http, name="new")
         blocks = {each["namespace"]: each["locks_ms"] for each in new.json("namespace", "blocks")["blocks"]}
-        self.assertEqual(round(blocks["default"] / DAY), 3)
+        self.assertEqual(round(blocks["default"] / DAY), 7, "the policy allows a week")
         self.assertGreater(blocks["redis-1"], 70 * 365 * DAY)
         self.assertIn("GRANTS_BLOCKED", self.mutex(url, "job").first_line())
         self.refused(self.connect()("INCR tokens"), "^ERR GRANTS_BLOCKED")
@@ -161,7 +159,7 @@ class Restore(Case):
         self.assertEqual((counts["grants_blocked"], counts["not_extendable"]), (2, 1))
 
         new.json("namespace", "unblock", "--all", "--reason", "all clients were restarted")
-        self.assertGreater(self.hand_over("job", url, url), max(token, 1000))
+        self.assertGreater(self.hand_over("job", url, url), token)
         self.assertEqual(self.connect().pipeline("SELECT 1", "TTL endless", "SETNX new v"), ["OK", -1, 1])
         facts.check(new, recovered=True)
 

@@ -32,7 +32,7 @@ class Case(agents.TestCase):
         """Restores the backup and restarts the server from it, at the same address."""
         self.service.stop()
         self.service.data_dir = self.path("restored")
-        answer = harness.run("restore", self.path("backup"), self.service.data_dir, "--token-floor", "1000")
+        answer = harness.run("restore", self.path("backup"), self.service.data_dir)
         self.assertEqual(answer.code, 0, answer)
         self.service.start()
         self.facts.check(self.service, recovered=True)
@@ -104,6 +104,7 @@ class Blocks(Case):
         self.assert_error(self.service.run("namespace", "unblock", "slow", "--reason", "early", "-o", "json"), 64,
                           contains="no block")
         self.backup()
+        lost = int(self.admin("acquire", "lost")["fencing_token"])
         self.restore()
         harness.wait_until(lambda: self.service.run("acquire", "a").code == 0, "the short block is over")
         self.assertEqual(self.admin("acquire", "a", "-n", "slow", code=75)["outcome"], "GRANTS_BLOCKED")
@@ -115,7 +116,7 @@ class Blocks(Case):
             self.assertEqual(self.service.run("namespace", "unblock", *words).code, 64, words)
         self.service.restart()
         self.assertTrue(self.admin("namespace", "unblock", "slow", "--reason", "all workers are stopped")["lifted"])
-        self.assertGreater(int(self.admin("acquire", "a", "-n", "slow")["fencing_token"]), 1000)
+        self.assertGreater(int(self.admin("acquire", "a", "-n", "slow")["fencing_token"]), lost)
         (line,) = harness.wait_audit(self.path("audit"), lambda line: line.get("outcome") == "LIFTED", "the lift")
         self.assertEqual((line["verb"], line["namespace"], line["principal"], line["reason"]),
                          ("LIFT_BLOCK", "slow", "anonymous", "all workers are stopped"), json.dumps(line))
@@ -133,7 +134,7 @@ class Blocks(Case):
         self.service.stop()
 
         def tool(*words):
-            answer = harness.run(*words, "--token-floor", "1000", "-o", "json")
+            answer = harness.run(*words, "-o", "json")
             self.assertEqual(answer.code, 0, answer)
             return answer.json
 

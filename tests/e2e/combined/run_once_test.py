@@ -229,8 +229,7 @@ class OneServer(Case):
         self.assertEqual(harness.run("backup", old.data_dir, self.path("backup")).code, 0)
         self.assert_runs(old, *PER_YEAR)
         old.kill()
-        self.assertEqual(harness.run("restore", self.path("backup"), self.path("new"), "--token-floor", "1000",
-                                     "--block", "1h").code, 0)
+        self.assertEqual(harness.run("restore", self.path("backup"), self.path("new")).code, 0)
         new = self.server(name="new")
         facts.check(new, recovered=True)
         self.assert_done(new)

@@ -49,7 +49,7 @@ class DeployedSnapshots(agents.TestCase):
             self.assertEqual(token, site.describe(name)["token"])
 
         site.fault_backup(standbys[0])
-        site.fault_restore(token_floor=10**12)
+        site.fault_restore()
         cluster.wait_leader()
         self.assertEqual(int(grant["fencing_token"]), site.describe("kept")["token"])
 

@@ -78,12 +78,11 @@ class BehindBalancer(deployments.Deployment):
         answer = harness.run("backup", node.data_dir, self.case.path("backup"), "--config", node.config)
         assert answer.code == 0, answer
 
-    def fault_restore(self, token_floor=1000):
+    def fault_restore(self):
         """Follows docs/operating/backup.md, with nothing left but the backup."""
         self.cluster.lose_all_data()
         first = self.cluster.nodes[0]
-        answer = harness.run("restore", self.case.path("backup"), first.data_dir, "--config", first.config,
-                             "--token-floor", str(token_floor))
+        answer = harness.run("restore", self.case.path("backup"), first.data_dir, "--config", first.config)
         assert answer.code == 0, answer
         for node in self.cluster.nodes:
             node.start()
@@ -107,6 +106,6 @@ class AgedFixture(Fixture):
         super().__init__(case, mode, links)
         self.facts = ageing.age(self.cluster)
 
-    def fault_restore(self, token_floor=1000):
-        super().fault_restore(token_floor)
+    def fault_restore(self):
+        super().fault_restore()
         self.facts.check(self.cluster, recovered=True)

@@ -348,7 +348,7 @@ class Round:
     def check_backup(self):
         with self.check("the backup restores what was acknowledged before it"):
             kept = self.backup.result()
-            self.site.fault_restore(token_floor=1_000_000)
+            self.site.fault_restore()
             assert kept, "the writer had not written"
             assert not (lost := kept.items() - self.tokens("written/").items()), f"these grants are gone: {lost}"
 

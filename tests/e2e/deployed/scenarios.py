@@ -23,7 +23,8 @@ UNSUPPORTED_DEPLOYMENTS = ("profile", "regions", "foreign-responses", "standby",
 class Balanced(fixture.BehindBalancer):
     """Replaces the server of a deployments.OneServer."""
 
-    settings = 'failover_grace = "0s"\n'
+    # The scenarios expect exact tokens.
+    settings = 'failover_grace = "0s"\nfirst_token = "1"\n'
 
     def __init__(self, case):
         self.connections = {}  # By thread and address.
@@ -63,9 +64,9 @@ class Balanced(fixture.BehindBalancer):
         for node in self.cluster.nodes:
             node.start()
 
-    def fault_restore(self, token_floor=1000):
+    def fault_restore(self):
         self.planned_failovers += 2  # The restore begins an epoch, and so does its first leader.
-        super().fault_restore(token_floor)
+        super().fault_restore()
 
 
 class AtTheLeader(Balanced, deployments.OneServer):

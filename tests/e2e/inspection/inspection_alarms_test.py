@@ -91,7 +91,7 @@ class Alarms(inspection.TestCase):
         server.stop()
         self.assertEqual(harness.run("backup", server.data_dir, self.path("backup")).code, 0)
         server.data_dir = self.path("restored")
-        self.assertEqual(harness.run("restore", self.path("backup"), server.data_dir, "--token-floor", "1000").code, 0)
+        self.assertEqual(harness.run("restore", self.path("backup"), server.data_dir).code, 0)
         server.start()
         facts.check(server, recovered=True)
 

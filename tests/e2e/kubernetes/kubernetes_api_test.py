@@ -313,7 +313,7 @@ class Restore(Case):
         second = self.leases.update(with_holder(self.leases.update(with_holder(first, "")), "b"))
         self.service.stop()
         self.service.data_dir = self.path("restored")
-        restored = harness.run("restore", self.path("backup"), self.service.data_dir, "--token-floor", "1000")
+        restored = harness.run("restore", self.path("backup"), self.service.data_dir)
         self.assertEqual(restored.code, 0, restored)
         self.service.start()
         facts.check(self.service, recovered=True)
@@ -325,7 +325,7 @@ class Restore(Case):
         self.leases.update(with_holder(first, ""))
         self.assertIn("blocked", self.leases.update(with_holder(self.leases.get("db"), "c"), 503)["message"])
         self.service.json("namespace", "unblock", "default", "--reason", "all electors have stopped")
-        self.assertGreater(token_of(self.leases.lead("db", "c")), 1000)
+        self.assertGreater(token_of(self.leases.lead("db", "c")), token_of(second))
 
 
 class Kubeconfig(agents.TestCase):

@@ -266,7 +266,7 @@ class Facts:
     def check_backup(self, path: str) -> None:
         """Fails unless a single server that is restored from this file knows all facts."""
         with tempfile.TemporaryDirectory(prefix="holdfast-restored-") as folder:
-            done = harness.run("restore", path, folder + "/data", "--token-floor", str(10**15))
+            done = harness.run("restore", path, folder + "/data")
             assert done.code == 0, done
             with single_server(folder + "/data") as server:
                 self.check(server, recovered=True)
@@ -342,8 +342,8 @@ def add_extents(server: harness.Server) -> None:
 def age(service: Any, redis: bool = True) -> Facts:
     """Ages a harness.Server, an Access, or a fixture with access().
 
-    A service with a RESP listener also gets a Redis lock. That makes a restore block the namespace `default` for a day,
-    so a test that waits for the end of the block turns `redis` off."""
+    A service with a RESP listener also gets a Redis lock. That makes a restore block the namespace `default` for a
+    week, so a test that waits for the end of the block turns `redis` off."""
     with contextlib.closing(_Client(service)) as client:
         facts = Facts(client, redis)
         trimmed = _trim_log(client)

@@ -10,6 +10,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import shlex
 import shutil
 import signal
@@ -127,6 +128,8 @@ class SecureCluster(Cluster):
         text, prefix = self.etcd.read_with_real_ports(f"nodes/{name}/holdfast.toml"), 'prefix = "/holdfast'
         assert text.count(prefix) == 1, text
         text = text.replace(prefix, f'prefix = "{self._prefix()}')
+        # No log begins beside the backups of another one.
+        text = re.sub(r"(?m)^backup\.dir = .*", f'backup.dir = "{self.folder}/backups-{self.generation}/{name}"', text)
         pathlib.Path(self.folder, name + ".toml").write_text(self.settings + text + self.identities)
 
     def _start_node(self, number, *words):
@@ -144,7 +147,7 @@ class SecureCluster(Cluster):
         return [node for number, node in enumerate(self.nodes) if number != self.faulty]
 
     def lose_all_data(self):
-        """Leaves the nodes stopped, with no data directories and with a prefix under which etcd has nothing."""
+        """Leaves the nodes stopped, without data or backups, and with a prefix under which etcd has nothing."""
         self.generation += 1
         for node in self.nodes:
             node.kill()

@@ -29,14 +29,9 @@ class BesideAServer(harness.TestCase):
         summary = harness.run("backup", holdfast.data_dir, backup, "-o", "json")
         self.assertEqual(summary.code, 0, summary)
         holdfast.stop()
-        low = harness.run("restore", backup, self.path("new"), "--token-floor", str(token - 1), "-o", "json")
-        self.assert_error(low, 64, field="--token-floor", contains=str(token))
-        for floor in (token, token + 100):
-            with self.subTest(floor=floor):
-                done = harness.run("restore", backup, self.path(f"new-{floor}"), "--token-floor", str(floor), "-o",
-                                   "json")
-                self.assertEqual(done.code, 0, done)
-                self.assertEqual(int(done.json["token_floor"]), floor)
+        preview = harness.run("restore", backup, self.path("new"), "--dry-run", "-o", "json")
+        self.assertEqual(preview.code, 0, preview)
+        self.assertEqual(int(preview.json["contents"]["last_token"]), token)
 
 
 if __name__ == "__main__":

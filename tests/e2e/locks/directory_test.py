@@ -63,14 +63,12 @@ class Directory(harness.TestCase):
         token = max(token, int(holdfast.json("acquire", "b")["fencing_token"]))
         holdfast.kill()
 
-        self.refused("copy", 77, "holdfast recover", "--token-floor")
-        missing = harness.run("recover", copy, "-o", "json")
-        self.assert_error(missing, 64)
+        self.refused("copy", 77, "holdfast recover")
         self.assert_error(harness.run("recover", copy, "--token-floor", "0", "-o", "json"), 64)
-        recovered = harness.run("recover", copy, "--token-floor", str(token + 100), "-o", "json")
-        self.assertEqual((recovered.code, recovered.json["token_floor"]), (0, str(token + 100)))
+        recovered = harness.run("recover", copy)
+        self.assertEqual(recovered.code, 0, recovered)
         copied = self.server(name="copy")
-        self.assertGreater(self.wait_for_grant(copied, "c"), token + 100)
+        self.assertGreater(self.wait_for_grant(copied, "c"), token)
         copied.kill()
         copied.start()  # the pause is over for good
         copied.json("acquire", "d")
@@ -90,13 +88,11 @@ class Directory(harness.TestCase):
         token = int(holdfast.json("acquire", "later")["fencing_token"])
         holdfast.json("namespace", "set", "long", "--ttl-default", "1s", "--ttl-max", "1s")
 
-        unusable = harness.run("restore", backup, self.path("blocked"), "-o", "json")
-        self.assertEqual(unusable.code, 0, unusable)
-        self.refused("blocked", 77, "holdfast recover", "--token-floor")
-        restored = harness.run("restore", backup, self.path("new"), "--token-floor", str(token), "-o", "json")
+        restore = ("restore", backup, self.path("new"), "-o", "json")
+        restored = harness.run(*restore)
         self.assertEqual(restored.code, 0, restored)
-        self.assert_error(harness.run("restore", backup, self.path("new"), "--token-floor", "1", "-o",
-                                      "json"), 64)
+        self.assertGreater(int(restored.json["token_floor"]), token)
+        self.assert_error(harness.run(*restore), 64, contains="already contains a log")
         new = self.server(name="new")
         facts.check(new, recovered=True)
         again = new.json("acquire", "kept", "--namespace", "long", "--ttl", "10m", "--request-id", "r")
@@ -111,7 +107,7 @@ class Directory(harness.TestCase):
         damaged = harness.run("restore", backup, self.path("third"), "-o", "json")
         self.assert_error(damaged, 65, contains="file.backup")
 
-    def test_restored_tokens_are_above_the_floor(self):
+    def test_restored_tokens_are_above_those_that_the_backup_lacks(self):
         holdfast = self.server(*ageing.SETTINGS)
         self.short_leases(holdfast)
         ageing.age(holdfast)
@@ -119,7 +115,7 @@ class Directory(harness.TestCase):
         self.assertEqual(harness.run("backup", holdfast.data_dir, backup).code, 0)
         token = int(holdfast.json("acquire", "later")["fencing_token"])
         holdfast.kill()
-        done = harness.run("restore", backup, self.path("new"), "--token-floor", str(token))
+        done = harness.run("restore", backup, self.path("new"))
         self.assertEqual(done.code, 0, done)
         self.assertGreater(self.wait_for_grant(self.server(name="new"), "x"), token)
 

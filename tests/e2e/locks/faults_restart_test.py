@@ -8,6 +8,7 @@ import signal
 
 from lib import ageing
 from lib import harness
+from lib import large_tokens
 from locks.faults_test import INTERVAL, SLACK, FaultCase, boot_time, reply_of
 from locks.journal_test import SECTOR
 
@@ -75,18 +76,6 @@ class Tokens(FaultCase):
         self.highest = int(granted["fencing_token"])
         return granted
 
-    def recovered(self, floor):
-        """The server is killed, recovered with this floor, and grants nothing for a while."""
-        self.holdfast.kill()
-        done = harness.run("recover", self.holdfast.data_dir, "--token-floor", str(floor), "-o", "json")
-        self.assertEqual(done.code, 0, done)
-        self.holdfast.start()
-        self.unblocked()
-
-    def unblocked(self):
-        self.assertEqual(self.holdfast.json("acquire", "early", code=75)["outcome"], "GRANTS_BLOCKED")
-        harness.wait_until(lambda: self.holdfast.json("status")["grants_blocked_for_ms"] == 0, "the pause is over")
-
     def tear(self):
         """Takes the end from the newest append, a tick, as a crash in the middle of it does."""
         index = self.holdfast.json("status")["index"]
@@ -121,13 +110,8 @@ class Tokens(FaultCase):
         self.grant("d")
         self.holdfast.kill()
 
-        # An old backup does not know how far the tokens were: whoever restores it must say.
-        unknown = self.path("unknown")
-        self.assertEqual(harness.run("restore", backup, unknown).code, 0)
-        refused = self.server(name="unknown", ready=False)
-        self.assertEqual(refused.ended(), 77, refused.logged())
-        self.assertIn("--token-floor", refused.logged())
-        self.assertEqual(harness.run("restore", backup, self.path("new"), "--token-floor", str(self.highest)).code, 0)
+        # The backup does not know how far the tokens were.
+        self.assertEqual(harness.run("restore", backup, self.path("new")).code, 0)
         self.holdfast = self.server(*self.GRACE, name="new")
         self.assertEqual(self.holdfast.json("acquire", "early", code=75)["outcome"], "GRANTS_BLOCKED")
         facts.check(self.holdfast, recovered=True)
@@ -137,7 +121,7 @@ class Tokens(FaultCase):
     def test_tokens_beyond_the_numbers_of_other_systems(self):
         self.start_short()
         for floor in (2**31 - 2, 2**32 - 2, TOKEN_MAX - 2):
-            self.recovered(floor)
+            large_tokens.raise_floor(self, self.holdfast, floor)
             for following in (1, 2):
                 self.grant(f"a/{floor}/{following}")
                 self.assertEqual(self.highest, floor + following)

@@ -85,7 +85,7 @@ class Server(agents.TestCase):
         self.holdfast.json("namespace", "create", "kept")
         with open(self.path("backup"), "wb") as file:
             file.write(client.request("/v1/backup").body)
-        restored = harness.run("restore", self.path("backup"), self.path("restored"), "--token-floor", "1000")
+        restored = harness.run("restore", self.path("backup"), self.path("restored"))
         self.assertEqual(restored.code, 0, restored)
         client = http2.Connection(self, self.server(name="restored").address)
         self.assertIn(b"kept", client.request("/v1/namespaces/list").body)

@@ -141,7 +141,7 @@ class Commands(WithAdmin):
         harness.wait_until(lambda: "IDENTITY_IGNORED" in self.text_of(ROOT, "/v1/status"), "the alarm")
         self.assertEqual(self.http(token("three"), "/v1/status"), 401)
 
-    def test_a_restore_says_that_a_revoked_token_is_back(self):
+    def test_a_restore_says_that_a_revocation_which_no_backup_knows_is_undone(self):
         self.start(words=ageing.SETTINGS)
         secret = self.add("app")
         ageing.age(ageing.Access([self.holdfast.address], self.holdfast.logged, token=ROOT))
@@ -150,8 +150,8 @@ class Commands(WithAdmin):
         self.holdfast.stop()
         shutil.rmtree(self.holdfast.data_dir)
         for words in (("restore", self.path("backup")), ("recover",)):
-            answer = harness.run(*words, self.holdfast.data_dir, "--token-floor", "1000000", "-o", "json").json
-            self.assertIn("revoked token", answer["access"])
+            answer = harness.run(*words, self.holdfast.data_dir, "-o", "json").json
+            self.assertIn(f"after {answer['known_until']} may be missing", answer["access"])
             self.assertIn({"name": "app", "role": "user", "token_ids": sha256(secret)[:12]}, answer["identities"])
         self.holdfast.start()
         self.assertEqual(self.http(secret, "/v1/status"), 200)

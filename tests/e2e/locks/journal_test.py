@@ -83,7 +83,7 @@ class Journal(harness.TestCase):
         self.assertEqual(server.ended(), 65, server.logged())
         self.assertIn(victim["file"], server.logged())
 
-        recover = ("recover", holdfast.data_dir, "--token-floor", "1000", "-o", "json")
+        recover = ("recover", holdfast.data_dir, "-o", "json")
         self.assert_error(harness.run(*recover), 65)
         accepted = harness.run(*recover, "--accept-damage")
         self.assertEqual(accepted.code, 0, accepted)

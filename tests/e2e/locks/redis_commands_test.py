@@ -439,7 +439,7 @@ class Durability(ServerCase):
             self.assertLessEqual(call("PTTL short"), 100)
 
         for words in (("backup", self.holdfast.data_dir, self.path("backup")),
-                      ("restore", self.path("backup"), self.path("data"), "--token-floor", "1000")):
+                      ("restore", self.path("backup"), self.path("data"))):
             self.output(harness.BINARY, *words)
         address = f"127.0.0.1:{harness.free_port()}"
         self.assertGreater(self.server("--resp", address).json("status")["grants_blocked_for_ms"], DAY - LONG)

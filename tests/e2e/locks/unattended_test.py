@@ -50,10 +50,16 @@ class Backups(harness.TestCase):
     def newest(self):
         return str(max(self.backups.glob("holdfast-0*.hfb")))
 
+    def last_token_in(self, backup):
+        answer = harness.run("restore", backup, self.path("nowhere"), "--dry-run", "-o", "json")
+        self.assertEqual(answer.code, 0, answer)
+        return answer.json["contents"]["last_token"]
+
     def wait_backup(self, server, number):
         harness.wait_until(lambda: max(self.numbers(), default=0) >= number, server.logged)
 
     def test_the_newest_are_kept_and_copied_and_other_files_stay(self):
+        self.server(*ageing.SETTINGS).stop()  # No new log would begin beside these files.
         self.backups.mkdir()
         for name in ("holdfast-1.hfb", "2026-01-31.hfb", ".holdfast-unfinished"):
             (self.backups / name).write_text("by hand")
@@ -83,34 +89,30 @@ class Backups(harness.TestCase):
         harness.wait_until(pathlib.Path(self.path("copied")).exists, server.logged)
         self.assertEqual(self.numbers(), [1])
 
-        def floor_of_newest(name):
-            return int(harness.run("restore", self.newest(), self.path(name), "-o", "json").json["token_floor"])
-
-        server.kill()
-        self.assertEqual(harness.run("recover", server.data_dir, "--token-floor", "5000").code, 0)
-        server.start()
-        self.wait_backup(server, 2)
-        self.assertEqual(floor_of_newest("recovered"), 5000)
-        server.kill()
-        shutil.rmtree(server.data_dir)
-        self.assertEqual(harness.run("restore", self.newest(), server.data_dir, "--token-floor", "9000").code, 0)
-        server.start()
-        self.wait_backup(server, 3)
-        self.assertEqual(floor_of_newest("restored"), 9000)
+        for number, words in enumerate((("recover",), ("restore", str(self.backups))), 2):
+            server.kill()
+            if "restore" in words:
+                shutil.rmtree(server.data_dir)
+            floor = harness.run(*words, server.data_dir, "-o", "json").json["token_floor"]
+            server.start()
+            self.wait_backup(server, number)
+            self.assertEqual(self.last_token_in(self.newest()), floor)
 
     def test_a_server_that_has_lost_its_data_keeps_the_last_good_backup(self):
         server = self.server(*settings(backup_dir=self.backups, backup_interval="1s", backup_keep=1))
-        server.json("acquire", "x")
+        token = server.json("acquire", "x")["fencing_token"]
         self.wait_backup(server, max(self.numbers(), default=0) + 2)
         server.kill()
         shutil.rmtree(server.data_dir)
+        config = pathlib.Path(self.path("holdfast.toml"))
+        config.write_text(f'backup.dir = "{self.backups}"\n')
+        self.assertEqual(harness.run("recover", server.data_dir, "--config", str(config)).code, 0)
         server.start()
         self.wait_backup(server, max(self.numbers()) + 3)
         kept, = self.backups.glob("*.hfb.kept")
-        restored = harness.run("restore", str(kept), self.path("restored"), "-o", "json")
-        self.assertEqual(restored.json["token_floor"], "1")
+        self.assertEqual(self.last_token_in(str(kept)), token)
 
-    def test_restore_prints_an_estimate_that_grows_and_does_not_apply_it(self):
+    def test_restore_prints_an_estimate_that_grows_and_applies_it(self):
         server = self.server()
         token = int(server.json("acquire", "x")["fencing_token"])
         server.json("backup", self.path("backup"))
@@ -118,9 +120,9 @@ class Backups(harness.TestCase):
                          for name in ("first", "second"))
         self.assertLess(token + 3600 * 10**6, int(first["estimated_token_floor"]))
         self.assertLess(int(first["estimated_token_floor"]), int(second["estimated_token_floor"]))
-        self.assertIn("void if the service was restored", first["estimate_note"])
-        self.assertEqual(int(first["token_floor"]), token)
-        self.assertEqual(harness.run("server", "--data-dir", self.path("first")).code, 77)
+        self.assertIn("comes from the time", first["estimate_note"])
+        self.assertEqual(first["token_floor"], first["estimated_token_floor"])
+        self.assertEqual(self.server(name="first").json("status")["fencing_token"], first["token_floor"])
 
     def test_a_command_that_hangs_is_ended_with_its_children_and_raises_an_alarm(self):
         os.mkfifo(self.path("never"))
@@ -201,6 +203,7 @@ class FullDisk(harness.TestCase):
                              name="disk/data")
         harness.wait_until(lambda: list(backups.glob("*.hfb")), server.logged)
         self.assertEqual(alarms(server), {})
+        floor = int(server.json("status")["fencing_token"])
         with open(disk / "filler", "wb") as file:
             os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - 22 * MIB)
         self.assertRegex(wait_alarm(server, "DISK_LOW")["alarm"], r"MiB of space left, which lasts about \d+ minute")
@@ -225,7 +228,8 @@ class FullDisk(harness.TestCase):
         harness.wait_audit(audit, lambda line: line.get("resource") == "last", "a record")
         lines = merge(audit)
         dropped = sum(line.get("dropped", 0) for line in lines)
-        self.assertEqual(sum(line.get("verb") in ("ACQUIRE", "RELEASE") for line in lines) + dropped, 2 * last - 1)
+        self.assertEqual(sum(line.get("verb") in ("ACQUIRE", "RELEASE") for line in lines) + dropped,
+                         2 * (last - floor) - 1)
         harness.wait_until(lambda: metric(server, "holdfast_audit_dropped_total") == dropped, f"{dropped} dropped")
 
 

@@ -213,7 +213,7 @@ class Restore(CentralCase):
 
         self.service.stop()
         self.service.data_dir = self.path("restored")
-        restored = harness.run("restore", self.path("backup"), self.service.data_dir, "--token-floor", "1000")
+        restored = harness.run("restore", self.path("backup"), self.service.data_dir)
         self.assertEqual(restored.code, 0, restored)
         self.service.start()
 
