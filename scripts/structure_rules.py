@@ -35,7 +35,7 @@ ARROWS: dict[str, str] = {
 
     "programs/holdfast": "common client guard service/core service/codec service/journal service/engine "
                          "service/replication service/server service/cluster service/limits service/console "
-                         "agent/daemon tools/demo tools/verify tools/quota_sim",
+                         "service/restore agent/daemon tools/demo tools/verify tools/quota_sim",
     "programs/bench": "common tools/bench tools/load programs/holdfast",
     "programs/dynamodb": "common dynamodb",
     "programs/launcher": "",
@@ -60,6 +60,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/replication": "common/storage service/core service/codec service/journal service/engine",
     "service/replication/etcd": "common service/replication",
     "service/replication/peers": "common proto service/core service/codec service/engine service/replication",
+    "service/restore": "common/storage service/core service/journal service/engine service/replication",
     "service/cluster": "",
     "service/cluster/supervisor": "common proto service/cluster service/core service/journal service/replication "
                                   "service/server",

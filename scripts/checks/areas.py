@@ -83,7 +83,7 @@ AREAS = (
     Area("identities", r"src/.*(/identit(ies|y_)|/access_control)",
          "e2e.(.*identities|rights_paths)$", "locks"),
     Area("searches", r"src/service/core/inspection/", "e2e.inspection", "console locks"),
-    Area("recovery", r"src/service/core/recovery/",
+    Area("recovery", r"src/(service/(core/recovery|restore)/|programs/holdfast/restore_)",
          "e2e.(restore|lost_(server|cluster)|cluster_(recover|went_back)|chaos_restores)$ sim.mixed", EVERYTHING),
     Area("the lock core", r"src/service/(core|engine)/",
          "integration_(server|library) e2e.(verbs|verify|restore|cluster|request_id|clock|vanished)$ sim.mixed "

@@ -202,7 +202,7 @@ class BackupSchedule {
 }  // namespace
 
 void RestoreNeeds::OnState(const core::Machine& machine, bool follows) {
-  if (!follows || machine.now() < next_at_) {
+  if (!follows || machine.index() == 0 || machine.now() < next_at_) {
     return;
   }
   next_at_ = machine.now() + Millis(500);
