@@ -18,6 +18,14 @@ constexpr Duration kSyncPause = Millis(250);
 // Each rotation adds a descriptor, and a disk that hangs must not use them all up.
 constexpr std::size_t kUnsyncedFilesMax = 6;
 
+void AddMissing(const std::vector<SharedDescriptor>& files, std::vector<SharedDescriptor>& list) {
+  for (const SharedDescriptor& file : files) {
+    if (!std::ranges::contains(list, file)) {
+      list.push_back(file);
+    }
+  }
+}
+
 }  // namespace
 
 AuditSyncer::AuditSyncer(std::function<int(int)> sync, std::uint64_t unsynced_max)
@@ -34,11 +42,7 @@ void AuditSyncer::Add(const std::vector<SharedDescriptor>& files, const AuditCou
   }
   std::unique_lock lock(mutex_);
   const bool was_idle = files_.empty();
-  for (const SharedDescriptor& file : files) {
-    if (!std::ranges::contains(files_, file)) {
-      files_.push_back(file);
-    }
-  }
+  AddMissing(files, files_);
   counts_ += counts;
   unsynced_ += counts.written;
   // Waking the thread for each batch would cost the commits a context switch.
@@ -66,14 +70,18 @@ bool AuditSyncer::IsFull() const {
 }
 
 void AuditSyncer::SyncLoop(const std::stop_token& stop) {
+  // The files of a failed round join the next one. No later line would ask for the folder again.
+  std::vector<SharedDescriptor> files;
   std::unique_lock lock(mutex_);
   while (changed_.wait(lock, stop, [this] { return !files_.empty(); })) {
-    std::vector<SharedDescriptor> files = std::exchange(files_, {});
+    AddMissing(std::exchange(files_, {}), files);
     const AuditCounts counts = std::exchange(counts_, {});
     is_syncing_ = true;
     lock.unlock();
     const bool is_durable = SyncFiles(files);
-    files.clear();  // Closing a deleted file can take long.
+    // Closing a deleted file can take long, so it happens without the lock.
+    const std::size_t kept = is_durable ? 0 : std::min(files.size(), kUnsyncedFilesMax);
+    files.erase(files.begin(), files.end() - static_cast<std::ptrdiff_t>(kept));
     lock.lock();
     is_syncing_ = false;
     unsynced_ -= counts.written;
