@@ -3,6 +3,7 @@
 #include "orders/core/retention.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/core.h>
 
@@ -75,10 +76,25 @@ Task<Status> RemoveAuditRows(StoreClient& store, WallTime before) {
   co_return co_await ScanTable(store, Cause::kRetention, audit, remove);
 }
 
+// Returns the present, but no time after the stored one plus `step`.
+WallTime RetentionTime(StoreClient& store, Duration step) {
+  const WallTime now = store.env().NowMillis();
+  const WallTime stored = store.seal().retention_time;
+  return stored == WallTime() ? now : std::min(now, stored + step);
+}
+
+// A jump of the clock cannot be told from downtime, so the stored time catches up with either at
+// only twice the real speed. It never falls, or it would have to catch up after a jump back.
+Task<Status> AdvanceRetentionTime(StoreClient& store, Duration elapsed) {
+  Seal seal = store.seal();
+  seal.retention_time = std::max(seal.retention_time, RetentionTime(store, 2 * elapsed));
+  co_return co_await ChangeSeal(store, seal);
+}
+
 }  // namespace
 
 Task<Status> ApplyRetention(StoreClient& store, const Settings& settings) {
-  const WallTime now = store.env().NowMillis();
+  const WallTime now = RetentionTime(store, Duration(0));
   Status status;
   if (settings.retain_audit > Duration(0)) {
     status = co_await RemoveAuditRows(store, now - settings.retain_audit);
@@ -107,11 +123,17 @@ Task<> ApplyRetentionForever(StoreClient& store, const Settings& settings, PollS
   if (!wanted) {
     co_return Done();
   }
+  BootTime last_round = store.env().MonotonicNow();
   // The first pass comes soon, so that a service which is restarted often still makes one.
   for (Duration pause = std::min(every, Seconds(60));; pause = every) {
     co_await store.env().Pause(pause);
+    const BootTime now = store.env().MonotonicNow();
+    const Duration elapsed = now - std::exchange(last_round, now);
     if (schedule.IsLeader() && store.seal().role.has_value()) {
-      const Status status = co_await ApplyRetention(store, settings);
+      Status status = co_await AdvanceRetentionTime(store, elapsed);
+      if (status.ok()) {
+        status = co_await ApplyRetention(store, settings);
+      }
       if (!status.ok()) {
         log::Warning("cannot remove old records, will retry why={}",
                      Quoted(status.error().message));

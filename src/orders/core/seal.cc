@@ -25,6 +25,9 @@ Record SealToRecord(const Seal& seal) {
   record.Set("promoted", values::Number(seal.promoted));
   record.Set("expiry_paused", values::Number(seal.expiry_paused ? 1 : 0));
   record.Set("events_removed_before", values::Number(ToEpochMillis(seal.events_removed_before)));
+  if (seal.retention_time != WallTime()) {
+    record.Set("retention_time", values::Number(ToEpochMillis(seal.retention_time)));
+  }
   return record;
 }
 
@@ -66,7 +69,8 @@ Seal ParseSeal(const Record& record) {
           .expiry_paused = GetNumber(record, "expiry_paused") != 0,
           .events_removed_before = GetTime(record, "events_removed_before"),
           .events_cursor = GetText(record, "events_cursor"),
-          .operations_cursor = GetText(record, "operations_cursor")};
+          .operations_cursor = GetText(record, "operations_cursor"),
+          .retention_time = GetTime(record, "retention_time")};
 }
 
 Write SealWrite(const Seal& before, const Seal& after) {

@@ -46,6 +46,9 @@ struct Seal {
   // The positions in the ledger up to which the retention of events and of operations has come.
   std::string events_cursor = {};
   std::string operations_cursor = {};
+  // Retention measures ages up to this time, which follows the clock but never jumps with it. It is
+  // zero until the first pass.
+  WallTime retention_time{};
 
   // Returns whether the store needs no upgrade.
   bool is_current() const { return format >= kFormat && indexed; }

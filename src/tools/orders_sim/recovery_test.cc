@@ -342,6 +342,32 @@ TEST_F(Recovery, ADelayedWriteDoesNotMoveTheRetentionTimeBack) {
   EXPECT_EQ(ParseSeal(store.Peek(SealKey())).events_removed_before, second);
 }
 
+TEST_F(Recovery, AJumpOfTheClockDoesNotMakeRecordsOld) {
+  const Settings settings{.retain_audit = std::chrono::hours(10)};
+  SkewedEnvironment machine(env);
+  std::optional<OrderService> leader;
+  const auto start = [&] {
+    leader.emplace(settings, store, machine);
+    ASSERT_TRUE(env.Run(RefreshSeal(leader->store())).ok());
+    leader->Spawn(ApplyRetentionForever(leader->store(), leader->settings(), leader->schedule()));
+  };
+  const std::string id = MakePendingOperation().id;
+  const AuditRow row{.by = "me"};
+  ASSERT_TRUE(env.Run(service->audit().Append(id, row)).ok());
+  const std::size_t rows = env.Run(service->audit().Read(id))->size();
+  start();
+  env.Advance(Seconds(100));
+  for (const int days : {700, -1400, 700}) {
+    machine.Jump(std::chrono::days(days));
+    env.Advance(std::chrono::hours(1));
+    start();
+    env.Advance(Seconds(100));
+    EXPECT_EQ(env.Run(service->audit().Read(id))->size(), rows) << days;
+  }
+  env.Advance(std::chrono::hours(8));
+  EXPECT_TRUE(env.Run(service->audit().Read(id))->empty());
+}
+
 TEST_F(Recovery, RetentionKeepsWhatARetryAndAReplayNeed) {
   Receive(5);
   const SubmitResult bought = Submit("a", RopeOrder());
