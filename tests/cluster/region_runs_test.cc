@@ -184,6 +184,26 @@ TEST_F(RegionRuns, MoveOverABrokenLinkIsCancelledAndThenRefused) {
             "region a cannot reach region b, which must get the records of runs");
 }
 
+TEST_F(RegionRuns, ReleasedDomainWaitsForItsLastRecordOrComesBack) {
+  for (const auto& [cut_for, next_owner] : {std::pair(Seconds(1), kB), std::pair(kForEver, kA)}) {
+    sim_.reset();
+    StartRegions();
+    Record(1);
+    ASSERT_EQ(Create(kA, "eu.advisory"), NamespaceResult::kOk);
+    const auto held = Do<core::Granted>(kA, Lock("eu.advisory", "x"));
+    ASSERT_TRUE(held.has_value());
+    BeginMove();
+    RunFor(Seconds(2));
+    sim().Cut(kA, kB, cut_for);
+    Record(1, 1);
+    sim().Call(kA, core::Command{"p", "eu.advisory", core::Release{"x", held->lease_id}});
+    EXPECT_LT(TimeUntilServedBy("eu", -1), Seconds(1));
+    EXPECT_LT(TimeUntilServedBy("eu", next_owner), kValidity + Seconds(2));
+    EXPECT_EQ(CountAt(next_owner), 2U);
+    EXPECT_EQ(sim().site().violation(), "");
+  }
+}
+
 TEST_F(RegionRuns, OwnerAndNoThirdRegionTakesBackWhatTheSuccessorLeaves) {
   StartThreeRegions();
   Record(1);

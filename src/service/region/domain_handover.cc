@@ -6,7 +6,6 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/base/planted.h"
 
 namespace holdfast::region {
 
@@ -68,7 +67,7 @@ void DomainHandover::PlanReleases(TierTxn& txn, BootTime now) const {
     HF_CHECK(!state->active,
              "the log stops serving a domain before the tier learns of its release");
     // Nobody serves the domain now, so this region soon takes it back if the copy does not end.
-    const bool is_copied = runs_.IsCopied(name) || Planted(Bug::kMoveSkipsLastRuns);
+    const bool is_copied = runs_.IsCopied(name);
     if (!is_copied && runs_.StalledFor(name, now) < tier_.validity()) {
       continue;
     }

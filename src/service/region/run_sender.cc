@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 
 #include "common/base/check.h"
+#include "common/base/planted.h"
 #include "service/core/domains/run_copies.h"
 
 namespace holdfast::region {
@@ -123,6 +124,9 @@ void RunSender::DiscardCopy(const std::string& domain, const Target& former, Boo
 bool RunSender::IsCopied(const std::string& domain) const {
   const core::RunCopies& copies = local_.machine().run_copies();
   const Transfer* transfer = FindCurrent(domain);
+  if (Planted(Bug::kMoveSkipsLastRuns) && transfer != nullptr && transfer->caught_up) {
+    return true;
+  }
   return !copies.NeedsCopy(domain) || (transfer != nullptr && transfer->through.has_value() &&
                                        !copies.HasRunsAfter(domain, *transfer->through));
 }
