@@ -77,8 +77,6 @@ class SegmentedJournal final : public FileJournal {
   }
 
   Id128 LogId() const override { return identity_.log_id; }
-  std::uint64_t TokenFloor() const override { return identity_.token_floor; }
-  Duration Block() const override { return identity_.block; }
   bool Recovered() const override { return identity_.state == DirectoryState::kRecovered; }
   Status ClearRecovery() override;
 

@@ -61,14 +61,10 @@ class FileJournal : public Journal {
   virtual JournalStats Stats() const = 0;
   // Stays the same over copies, backups and restarts of this log.
   virtual Id128 LogId() const = 0;
-  // The token floor that `recover` wrote into the identity file; 0 if there never was one.
-  virtual std::uint64_t TokenFloor() const = 0;
-  // For how long nothing may be granted at least, as `recover` was told.
-  virtual Duration Block() const = 0;
   // Recovered and ClearRecovery: one thread at a time.
   // True from `holdfast recover` until ClearRecovery: acknowledged entries may be missing, so
   // nothing may be granted until the longest ttl has passed, and every new token must be above
-  // TokenFloor.
+  // the floor in the directory's identity.
   virtual bool Recovered() const = 0;
   // The engine has made the recovery durable in the log. Durable when it returns Ok.
   virtual Status ClearRecovery() = 0;

@@ -20,7 +20,6 @@ TEST_F(FileJournalTest, ANewDirectoryHasAnEmptyLog) {
   EXPECT_EQ(journal_->Last().index, 0U);
   EXPECT_EQ(journal_->FirstIndex(), 1U);
   EXPECT_TRUE(journal_->Read(1, 1000).value().empty());
-  EXPECT_EQ(journal_->TokenFloor(), 0U);
   EXPECT_FALSE(journal_->Recovered());
   EXPECT_EQ(journal_->LogId(), (Id128{1, 2, 3}));
 }

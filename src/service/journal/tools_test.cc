@@ -176,7 +176,7 @@ TEST_F(ToolsTest, ABackupBesideARunningServerIsRestoredWithAllEntries) {
   EXPECT_EQ((*journal)->Last().index, last.index);
   EXPECT_EQ((*journal)->Last().hash, last.hash);
   EXPECT_EQ((*journal)->LogId(), (Id128{1, 2, 3}));
-  EXPECT_EQ((*journal)->TokenFloor(), 1000U);
+  EXPECT_EQ(LoadIdentity(files_, "restored").value().token_floor, 1000U);
   EXPECT_TRUE((*journal)->Recovered());
   EXPECT_EQ(ReadAll(**journal).size(), 3U);
   EXPECT_EQ(SnapshotStore(files_, "restored").LoadNewest().value().payload, "the state");
@@ -314,7 +314,7 @@ TEST_F(ToolsTest, ADirectoryThatWasRestoredWithoutAFloorNeedsRecover) {
   ASSERT_TRUE(Recover(files_, "restored", {.token_floor = 77, .accept_damage = false}).ok());
   const auto opened = OpenAsServer("restored");
   ASSERT_TRUE(opened.ok()) << opened.error().message;
-  EXPECT_EQ((*opened)->TokenFloor(), 77U);
+  EXPECT_EQ(LoadIdentity(files_, "restored").value().token_floor, 77U);
 }
 
 TEST_F(ToolsTest, AnEmptyDirectoryCanBeRecoveredButAnUnrelatedOneCannot) {
@@ -400,7 +400,7 @@ TEST_F(ToolsTest, ARestoreThatDidNotFinishCannotBeUsed) {
       EXPECT_EQ((*opened)->Last().hash, source_.Snapshot().entry_hash);
     } else if (opened.ok()) {
       EXPECT_EQ((*opened)->Last().index, 0U);
-      EXPECT_EQ((*opened)->TokenFloor(), 0U);
+      EXPECT_EQ(LoadIdentity(disk, "restored").value().token_floor, 0U);
     } else {
       EXPECT_EQ(opened.error().code, ErrorCode::kPermissionDenied) << opened.error().message;
     }
@@ -421,7 +421,7 @@ TEST_F(ToolsTest, RecoverMakesACopyUsableAndTellsTheEngineUntilItIsCleared) {
     auto journal = OpenAsServer("copy");
     ASSERT_TRUE(journal.ok()) << journal.error().message;
     EXPECT_TRUE((*journal)->Recovered());
-    EXPECT_EQ((*journal)->TokenFloor(), 500U);
+    EXPECT_EQ(LoadIdentity(files_, "copy").value().token_floor, 500U);
     EXPECT_EQ((*journal)->Last().hash, source_.Snapshot().entry_hash);
     if (start == 1) {
       ASSERT_TRUE((*journal)->ClearRecovery().ok());
@@ -432,11 +432,11 @@ TEST_F(ToolsTest, RecoverMakesACopyUsableAndTellsTheEngineUntilItIsCleared) {
   auto journal = OpenAsServer("copy");
   ASSERT_TRUE(journal.ok()) << journal.error().message;
   EXPECT_FALSE((*journal)->Recovered());
-  EXPECT_EQ((*journal)->TokenFloor(), 500U);
+  EXPECT_EQ(LoadIdentity(files_, "copy").value().token_floor, 500U);
   journal->reset();
   // A lower floor later does not lower it.
   ASSERT_TRUE(Recover(files_, "copy", {.token_floor = 5, .accept_damage = false}).ok());
-  EXPECT_EQ(OpenAsServer("copy").value()->TokenFloor(), 500U);
+  EXPECT_EQ(LoadIdentity(files_, "copy").value().token_floor, 500U);
 }
 
 TEST_F(ToolsTest, RecoverChecksItsFloorAndTheLock) {
@@ -573,10 +573,10 @@ TEST_F(ToolsTest, ABlockThatWasSaidLastsUntilTheEngineHasTakenNote) {
   ASSERT_TRUE(Recover(files_, "restored", {.token_floor = 5, .block = Seconds(60)}).ok());
   auto opened = OpenAsServer("restored");
   ASSERT_TRUE(opened.ok()) << opened.error().message;
-  EXPECT_EQ((*opened)->Block(), Seconds(86'400));
+  EXPECT_EQ(LoadIdentity(files_, "restored").value().block, Seconds(86'400));
   ASSERT_TRUE((*opened)->ClearRecovery().ok());
   opened->reset();
-  EXPECT_EQ(OpenAsServer("restored").value()->Block(), Duration{});
+  EXPECT_EQ(LoadIdentity(files_, "restored").value().block, Duration{});
 }
 
 }  // namespace
