@@ -26,7 +26,7 @@ class Clocks {
     return anchor_boot_ + passed + Duration(passed.count() / kMillion * rate_ppm_);
   }
   WallTime Wall(BootTime true_now) const {
-    return WallTime(Seconds(1'000'000) + true_now.time_since_epoch() + wall_step_);
+    return kWallAtZero + true_now.time_since_epoch() + wall_step_;
   }
   // When the boot clock shows `at`, or a little later.
   BootTime TrueTime(BootTime at) const {
@@ -37,6 +37,8 @@ class Clocks {
 
  private:
   static constexpr std::int64_t kMillion = 1'000'000;
+  // This is in January 2026. A restore refuses a clock that shows an earlier year.
+  static constexpr WallTime kWallAtZero{Seconds(1'768'225'600)};
 
   BootTime anchor_true_{Seconds(1000)};
   BootTime anchor_boot_;

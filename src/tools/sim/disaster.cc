@@ -6,6 +6,7 @@
 #include <fmt/core.h>
 
 #include "tools/sim/lock_probe.h"
+#include "tools/sim/recovery_operator.h"
 
 namespace holdfast::sim {
 namespace {
@@ -15,6 +16,8 @@ constexpr int kRecoveryRetries = 5;
 constexpr Duration kBlock = Seconds(20);
 // The nodes must notice a rollback of the log within this time.
 constexpr Duration kDetectionTime = Seconds(10);
+// A clock that is stepped by this much shows a year in which it gives no token floor.
+constexpr Duration kUselessClockStep = -365 * Seconds(86'400);
 // With fewer revisions than this, etcd's own state does not reveal that it was restored.
 constexpr journal::etcd::Revision kRevisionsToDetectRestore = 1500;
 
@@ -38,7 +41,7 @@ void Disaster::TakeBackupWhenDue() {
 void Disaster::Strike(bool lose_everything, core::Token highest_token) {
   highest_token_ = highest_token;
   if (lose_everything) {
-    RecoverAndCheck(0);
+    RecoverAndCheck(/*etcd_is_intact=*/true);
   } else if (etcd_backup_.has_value()) {
     RollBack();
   }
@@ -127,12 +130,12 @@ void Disaster::RollBack() {
     cluster_.Violated("I2: a node leads on a log that went back");
     return;
   }
-  RecoverAndCheck(highest_token_);
+  RecoverAndCheck(/*etcd_is_intact=*/false);
 }
 
 // Wipes all disks and begins a new log. Tokens must continue above all earlier ones (I2), and
 // nothing may be granted while an earlier lease could still be valid (I7).
-void Disaster::RecoverAndCheck(core::Token floor) {
+void Disaster::RecoverAndCheck(bool etcd_is_intact) {
   for (int node = 0; node < cluster_.size(); ++node) {
     if (cluster_.IsUp(node)) {
       cluster_.Kill(node);
@@ -142,20 +145,29 @@ void Disaster::RecoverAndCheck(core::Token floor) {
   engine::ClusterRecoveryOptions options;
   options.prefix = "/t";
   options.block = kBlock;
-  options.token_floor = floor;
   options.spare_entries = cluster_.store().spare_entries();
   storage::SimulatedFileSystem empty_disk;
-  const auto recover = [&] {
+  const RecoveryCommand command = [&](core::Token floor) {
+    options.token_floor = floor;
     return engine::RecoverCluster(
         empty_disk, cluster_.clock(0),
         [this](const etcd::Txn& txn) { return etcd::Answer(cluster_.store().Run(txn)); },
         [this](Duration duration) { cluster_.RunFor(duration); }, options);
+  };
+  // An intact etcd has a floor that must do alone, but a good clock would hide a wrong one.
+  if (dice_.OneIn(2)) {
+    cluster_.SetClock(0, {.wall_step = kUselessClockStep});
+  }
+  const auto recover = [&] {
+    return etcd_is_intact ? command(0)
+                          : RecoverAsOperator(cluster_, dice_, highest_token_, command);
   };
   auto recovered = recover();
   for (int i = 0;
        i < kRecoveryRetries && !recovered.ok() && recovered.error().code == ErrorCode::kBusy; ++i) {
     recovered = recover();  // A write of a dead node has arrived late.
   }
+  cluster_.SetClock(0, {});
   if (!recovered.ok()) {
     cluster_.Violated("recovery: " + recovered.error().message);
     return;

@@ -35,7 +35,7 @@ class Disaster {
   void RollBackEtcd(Rollback rollback);
   void StopNodes();
   void StartNodes(const std::vector<DiskState>& disks, bool only_with_kept_disks);
-  void RecoverAndCheck(core::Token floor);
+  void RecoverAndCheck(bool etcd_is_intact);
 
   Cluster& cluster_;
   Dice dice_;

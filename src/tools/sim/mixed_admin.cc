@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/status_macros.h"
 #include "service/core/domains/domains.h"
 #include "service/core/limits.h"
+#include "service/region/tier.h"
 #include "tools/sim/region_client.h"
 #include "tools/sim/sharing.h"
 
@@ -13,6 +15,20 @@ namespace {
 
 constexpr Duration kAdminStepEvery = Seconds(1);
 constexpr Duration kSetUpWithin = Seconds(60);
+// Only the policy of Redis locks, or a recovery that knows no policy, blocks for longer.
+constexpr Duration kUsualBlockMax = Seconds(3600);
+
+Result<core::Token> ReadCeiling(MultiRegionSim& regions) {
+  const std::string& prefix = regions.options.prefix;
+  HF_ASSIGN_OR_RETURN(
+      const region::TierSnapshot tier,
+      region::TierSnapshot::Decode(prefix, regions.tier().Run(region::ReadOnlyTxn(prefix, ""))));
+  core::Token highest = 0;
+  for (const auto& [name, stored] : tier.regions) {
+    highest = std::max(highest, stored.record.region.ceiling);
+  }
+  return highest;
+}
 
 }  // namespace
 
@@ -165,6 +181,9 @@ void MixedAdmin::Step() {
   if (now >= lift_at_) {
     LiftBlock();
   }
+  if (now >= old_leases_end_) {
+    LiftLongBlocks();
+  }
   Reconcile();
 }
 
@@ -235,11 +254,13 @@ void MixedAdmin::StepUpgrade() {
 }
 
 StateLoss::Arguments MixedAdmin::ArgumentsFor(StateLoss::Kind kind) const {
-  StateLoss::Arguments arguments{.token_floor = locks_.highest_token() + 1,
-                                 .block_on_request = kMixedTtlMax + kMixedLockDelayMax};
+  StateLoss::Arguments arguments{.highest_token = locks_.highest_token()};
   const bool knows_nothing = kind == StateLoss::Kind::kRecoverFromNothing;
   if (knows_nothing || (promises_grew_ && kind != StateLoss::Kind::kRecoverCurrent)) {
-    arguments.block = arguments.block_on_request;
+    arguments.block = kMixedTtlMax + kMixedLockDelayMax;
+  }
+  if (MultiRegionSim* regions = deployment_.regions()) {
+    arguments.find_ceiling = [regions](const core::Topology&) { return ReadCeiling(*regions); };
   }
   return arguments;
 }
@@ -253,6 +274,28 @@ void MixedAdmin::OnStateLost(BootTime from) {
   // its start therefore lets new shared holds meet restored ones.
   const BootTime start = plan_.shared_locks && !plan_.quota ? from : deployment_.site().now();
   lift_at_ = lifts ? start + kMixedTtlMax + kMixedLockDelayMax : BootTime::max();
+  old_leases_end_ = deployment_.site().now() + kMixedTtlMax + kMixedLockDelayMax;
+}
+
+// A block of days is meant to be lifted once the leases that clients really use have ended.
+void MixedAdmin::LiftLongBlocks() {
+  const core::Machine* state = deployment_.LeaderState(0);
+  if (state == nullptr) {
+    return;
+  }
+  const auto blocks = std::get<core::BlocksView>(state->Answer(core::ListBlocks{}, state->now()));
+  const auto lift_if_long = [this](const std::string& name, const core::BlockTimes& left) {
+    if (left.locks > kUsualBlockMax && (!plan_.quota || left.quota == Duration{})) {
+      deployment_.Send(0, core::Command{"admin", {}, core::LiftBlock{name, "simulated"}});
+      return true;
+    }
+    return false;
+  };
+  if (!lift_if_long("", blocks.others)) {
+    for (const core::NamespaceBlock& block : blocks.namespaces) {
+      lift_if_long(block.name, block.times);
+    }
+  }
 }
 
 void MixedAdmin::LiftBlock() {

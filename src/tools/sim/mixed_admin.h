@@ -47,6 +47,7 @@ class MixedAdmin {
   void StepUpgrade();
   void RecoverRegion();
   void LiftBlock();
+  void LiftLongBlocks();
 
   Deployment& deployment_;
   MixedLocks& locks_;
@@ -69,6 +70,7 @@ class MixedAdmin {
   BootTime upgrade_at_{};
   int upgrade_step_ = 0;
   BootTime lift_at_ = BootTime::max();
+  BootTime old_leases_end_ = BootTime::max();  // Those from before the latest loss of state.
   bool region_needs_recovery_ = false;
 };
 

@@ -193,6 +193,10 @@ void MixedLocks::OnApplied(int region, const core::Batch& batch, const core::App
                             event.owner, event.token, CauseName(event.cause)));
     }
     if (event.kind == core::EventKind::kGranted) {
+      if (const core::Token last = std::exchange(last_grants_[region], event.token);
+          event.token <= last) {
+        site.Violated(fmt::format("I2: token {} is granted after {}", event.token, last));
+      }
       granted_.insert(event.token);
       highest_token_ = std::max(highest_token_, event.token);
       if (event.name_space == kFencedDomainNamespace) {

@@ -77,6 +77,8 @@ class MixedLocks {
   std::uint64_t probes_ = 0;
   core::Token highest_token_ = 0;
   std::set<core::Token> granted_;
+  // For each region, this is its latest grant. Unlike the checker of a log, it outlasts a restore.
+  std::map<int, core::Token> last_grants_;
   // For each region, this is the latest epoch in which it began to own the domain.
   std::vector<std::uint64_t> domain_epochs_;
   // For each token of the fenced namespace, this is the epoch in which it was granted.

@@ -313,6 +313,7 @@ const std::vector<std::string>& RareEventsOfMixedRuns() {
                                                   "recovered from old copies",
                                                   "recovered without a loss",
                                                   "recovered from nothing",
+                                                  "token floor derived",
                                                   "region recovered",
                                                   "block lifted",
                                                   "alias created",

@@ -357,6 +357,7 @@ const std::vector<std::string>& RareEvents() {
                                                   "damaged disk refused",
                                                   "damaged disk harmless",
                                                   "token floor used",
+                                                  "token floor required",
                                                   "etcd restored from a backup",
                                                   "etcd's files put back",
                                                   "log deleted",

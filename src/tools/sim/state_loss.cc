@@ -6,7 +6,9 @@
 #include <fmt/core.h>
 
 #include "common/base/check.h"
+#include "service/core/recovery/token_floor.h"
 #include "tools/sim/node.h"
+#include "tools/sim/recovery_operator.h"
 #include "tools/sim/snapshot_checker.h"
 
 namespace holdfast::sim {
@@ -74,11 +76,13 @@ void StateLoss::ReplaceStorage(Kind kind) {
   }
 }
 
-Result<engine::ClusterRecoveryReport> StateLoss::RunCommand(Kind kind, const Arguments& arguments) {
+Result<engine::ClusterRecoveryReport> StateLoss::RunCommand(Kind kind, const Arguments& arguments,
+                                                            core::Token floor) {
   engine::ClusterRecoveryOptions options;
   options.prefix = cluster_.options.prefix;
   options.directory = kDataDirectory;
-  options.token_floor = arguments.token_floor;
+  options.token_floor = floor;
+  options.find_ceiling = arguments.find_ceiling;
   options.block = arguments.block;
   options.accept_damage = true;
   options.snapshot.records_per_extent = kRecordsPerExtent;
@@ -99,11 +103,14 @@ Result<engine::ClusterRecoveryReport> StateLoss::RunCommand(Kind kind, const Arg
 
 void StateLoss::BeginNewLog(Kind kind, const Arguments& arguments) {
   ReplaceStorage(kind);
-  Result<engine::ClusterRecoveryReport> report = RunCommand(kind, arguments);
-  // A node that has always been the leader has no snapshot, so a trimmed log leaves it no state.
-  if (!report.ok() && report.error().field == "block" && kind == Kind::kRecoverCurrent) {
-    report = RunCommand(kind, {arguments.token_floor, arguments.block_on_request});
-  }
+  // Without any state, nothing reveals that the tokens are above this clock. An earlier recovery
+  // with a fast clock can cause that, and the operator must then give a floor unasked.
+  const bool needs_floor = kind == Kind::kRecoverFromNothing &&
+                           arguments.highest_token > core::TokenOfClock(cluster_.clock(0).Wall());
+  const RecoveryCommand command = std::bind_front(&StateLoss::RunCommand, this, kind, arguments);
+  const Result<engine::ClusterRecoveryReport> report =
+      needs_floor ? command(arguments.highest_token)
+                  : RecoverAsOperator(cluster_, dice_, arguments.highest_token, command);
   if (!report.ok()) {
     return cluster_.Violated("liveness: a recovery fails: " + report.error().message);
   }

@@ -2,6 +2,7 @@
 // docs/operating/backup.md describes it, while its clients and agents keep running.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,9 +26,10 @@ class StateLoss {
 
   // What the operator passes to the command.
   struct Arguments {
-    core::Token token_floor = 0;
+    core::Token highest_token = 0;  // The operator rarely looks this up: see RecoverAsOperator.
     Duration block{};
-    Duration block_on_request{};  // The operator passes this only if the command asks for a block.
+    // Only a region has this. See engine::ClusterRecoveryOptions.
+    std::function<Result<core::Token>(const core::Topology&)> find_ceiling = nullptr;
   };
 
   StateLoss(Cluster& cluster, const Dice& dice) : cluster_(cluster), dice_(dice) {}
@@ -43,7 +45,8 @@ class StateLoss {
  private:
   bool TakeBackupAt(int node);
   void ReplaceStorage(Kind kind);
-  Result<engine::ClusterRecoveryReport> RunCommand(Kind kind, const Arguments& arguments);
+  Result<engine::ClusterRecoveryReport> RunCommand(Kind kind, const Arguments& arguments,
+                                                   core::Token floor);
 
   Cluster& cluster_;
   Dice dice_;
