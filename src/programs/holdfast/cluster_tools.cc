@@ -101,8 +101,7 @@ Object DescribeNewLog(const server::Config& config, const std::string& directory
   if (!config.cluster_nodes.empty()) {
     next =
         "start this machine unless it runs, and then the others, which set their old data aside "
-        "and "
-        "join it";
+        "and join it";
   } else if (!directory.empty()) {
     next = "start the node of " + directory + ", and the other nodes with empty data directories";
   }

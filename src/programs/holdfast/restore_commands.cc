@@ -81,11 +81,10 @@ core::RecoveryRequest RequestOf(const RecoveryFlags& flags) {
           .block_for_policy = flags.block_for_policy};
 }
 
-// `source` is null for a recovery.
-Result<engine::ClusterRecoveryReport> RecoverClusterOf(const RecoveryFlags& flags,
-                                                       const RecoveryTarget& target,
-                                                       engine::SavedState* source,
-                                                       const restore::Findings& backups) {
+engine::ClusterRecoveryOptions ClusterOptionsOf(const RecoveryFlags& flags,
+                                                const RecoveryTarget& target,
+                                                engine::SavedState* source,
+                                                const restore::Findings& backups) {
   engine::ClusterRecoveryOptions options;
   options.directory = flags.directory;
   options.source = source;
@@ -101,7 +100,7 @@ Result<engine::ClusterRecoveryReport> RecoverClusterOf(const RecoveryFlags& flag
   if (!target.config.global_etcd.empty()) {
     options.find_ceiling = std::bind_front(server::FindRegionCeiling, std::cref(target.config));
   }
-  return BeginClusterLog(target.config, std::move(options));
+  return options;
 }
 
 // After a total loss, only the region's name can show that a backup belongs elsewhere.
@@ -111,10 +110,55 @@ Status CheckRegionOfBackup(const restore::Choice& backup, const server::Config& 
   const auto describe = [](const std::string& name) {
     return name.empty() ? "no region" : "the region " + name;
   };
-  return backup.matches_remains || own == other
+  return backup.matches_remains || own == other || backup.others.regions.contains(own)
              ? Status()
              : journal::OtherLogError("it is of " + describe(other) + ", but this machine is in " +
                                       describe(own));
+}
+
+// A service that still runs is no error here, so that a backup can be checked before it is needed.
+Result<Object> PreviewRestore(const RecoveryFlags& flags, const RecoveryTarget& target,
+                              restore::Choice& backup) {
+  Object answer = {{"dry_run", true},
+                   {"backup", backup.path},
+                   {"log_id", ToHex(backup.state.log_id)},
+                   {"contents", DescribeState(*backup.state.machine)}};
+  std::optional<core::RecoveryDecision> decision;
+  Status obstacle;
+  if (target.is_cluster) {
+    const auto options = ClusterOptionsOf(flags, target, &backup.state, backup.others);
+    Result<engine::ClusterRecoveryReport> report = BeginClusterLog(target.config, options);
+    if (!report.ok() && report.error().code == ErrorCode::kBusy) {
+      obstacle = report.error();
+      report = engine::PreviewRestore(options);
+    }
+    HF_RETURN_IF_ERROR(report);
+    decision = std::move(report->decision);
+  } else {
+    storage::PosixFileSystem files;
+    obstacle = journal::CheckRestoreTarget(files, target.directory);
+    HF_ASSIGN_OR_RETURN(decision, restore::RestoreServer(backup, target.directory, RequestOf(flags),
+                                                         /*is_dry_run=*/true));
+  }
+  HF_CHECK(decision.has_value(), "a restore loses state");
+  if (!obstacle.ok()) {
+    answer.push_back({"would_refuse", obstacle.error().message});
+  }
+  answer.push_back({"token_floor", Token(decision->floor.value)});
+  answer.append_range(DescribeDecision(*decision, backup.others));
+  return answer;
+}
+
+// `source` is null for a recovery.
+Result<Object> ContinueCluster(const RecoveryFlags& flags, const RecoveryTarget& target,
+                               engine::SavedState* source, const restore::Findings& backups) {
+  HF_ASSIGN_OR_RETURN(
+      const auto report,
+      BeginClusterLog(target.config, ClusterOptionsOf(flags, target, source, backups)));
+  HF_CHECK(report.decision.has_value(), "only a migration loses no state");
+  Object answer = DescribeNewLog(target.config, flags.directory, report);
+  answer.append_range(DescribeDecision(*report.decision, backups));
+  return answer;
 }
 
 Result<Object> RestoreBackup(const RecoveryFlags& flags) {
@@ -124,32 +168,24 @@ Result<Object> RestoreBackup(const RecoveryFlags& flags) {
   if (target.is_cluster && !flags.accept_other_log) {
     HF_RETURN_IF_ERROR(CheckRegionOfBackup(backup, target.config));
   }
-  Object answer;
-  Object contents = flags.is_dry_run ? DescribeState(*backup.state.machine) : Object();
-  std::optional<core::RecoveryDecision> decision;
-  if (target.is_cluster) {
-    HF_ASSIGN_OR_RETURN(engine::ClusterRecoveryReport report,
-                        RecoverClusterOf(flags, target, &backup.state, backup.others));
-    answer = DescribeNewLog(target.config, flags.directory, report);
-    decision = std::move(report.decision);
-  } else {
-    HF_ASSIGN_OR_RETURN(decision, restore::RestoreServer(backup, target.directory, RequestOf(flags),
-                                                         flags.is_dry_run));
-    journal::BackupSummary summary = backup.state.backup;
-    summary.token_floor = decision->floor.value;
-    answer = {{"restored", target.directory}};
-    answer.append_range(SummaryOf(summary));
-    answer.push_back({"next", kStartServer});
-  }
-  HF_CHECK(decision.has_value(), "a restore loses state");
   if (flags.is_dry_run) {
-    answer = {{"dry_run", true},
-              {"log_id", ToHex(backup.state.log_id)},
-              {"contents", std::move(contents)},
-              {"token_floor", Token(decision->floor.value)}};
+    return PreviewRestore(flags, target, backup);
   }
-  answer.insert(answer.begin() + 1, {"backup", backup.path});
-  answer.append_range(DescribeDecision(*decision, backup.others));
+  if (target.is_cluster) {
+    HF_ASSIGN_OR_RETURN(Object answer,
+                        ContinueCluster(flags, target, &backup.state, backup.others));
+    answer.insert(answer.begin() + 1, {"backup", backup.path});
+    return answer;
+  }
+  HF_ASSIGN_OR_RETURN(
+      const core::RecoveryDecision decision,
+      restore::RestoreServer(backup, target.directory, RequestOf(flags), /*is_dry_run=*/false));
+  journal::BackupSummary summary = backup.state.backup;
+  summary.token_floor = decision.floor.value;
+  Object answer = {{"restored", target.directory}, {"backup", backup.path}};
+  answer.append_range(SummaryOf(summary));
+  answer.push_back({"next", kStartServer});
+  answer.append_range(DescribeDecision(decision, backup.others));
   return answer;
 }
 
@@ -157,11 +193,7 @@ Result<Object> RecoverLostState(const RecoveryFlags& flags) {
   HF_ASSIGN_OR_RETURN(const RecoveryTarget target, FindTarget(flags));
   if (target.is_cluster) {
     HF_ASSIGN_OR_RETURN(const restore::Findings backups, restore::ConsultBackups(target.remains));
-    HF_ASSIGN_OR_RETURN(const auto report, RecoverClusterOf(flags, target, nullptr, backups));
-    HF_CHECK(report.decision.has_value(), "a recovery loses state");
-    Object answer = DescribeNewLog(target.config, flags.directory, report);
-    answer.append_range(DescribeDecision(*report.decision, backups));
-    return answer;
+    return ContinueCluster(flags, target, nullptr, backups);
   }
   HF_ASSIGN_OR_RETURN(const restore::ServerRecovery done,
                       restore::RecoverServer(target.directory, target.remains.backup_folder,

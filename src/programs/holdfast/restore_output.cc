@@ -99,6 +99,13 @@ Object DescribeDecision(const core::RecoveryDecision& decision, const restore::F
   if (!backups.newest_path.empty()) {
     answer.push_back({"newest_backup", backups.newest_path});
   }
+  if (decision.state_time.has_value()) {
+    answer.push_back({"state_time", FormatRfc3339(*decision.state_time)});
+  } else if (!backups.newest_path.empty()) {
+    answer.push_back({"lost",
+                      "no namespace, pool or lock is left; `holdfast restore` of the newest backup "
+                      "would keep them"});
+  }
   AddShortBlocks(decision.short_blocks, answer);
   AddBlocks(decision.known.blocks, answer);
   AddIdentities(decision.known, answer);

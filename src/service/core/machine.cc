@@ -354,7 +354,9 @@ Id128 Machine::DigestRestoreNeeds() const {
   parts().quota.AddPromisesOfSpecs(promises);
   ByteWriter bytes;
   ArchiveWriter writer(bytes);
-  writer(promises.Plan({}), identities().revision(), identities().last_revoked_file_token());
+  // After a total loss, the name of the region shows where a backup belongs.
+  writer(promises.Plan({}), identities().revision(), identities().last_revoked_file_token(),
+         domains().region());
   return Hash128(bytes.bytes());
 }
 

@@ -57,6 +57,19 @@ std::optional<Record> RecordAt(const etcd::TxnResult& result, std::size_t number
   return record.ok() ? std::optional<Record>(std::move(*record)) : std::nullopt;
 }
 
+core::RecoveryRequest CreateRequest(const ClusterRecoveryOptions& options,
+                                    const core::Machine& machine) {
+  core::RecoveryRequest request{.token_floor = options.token_floor,
+                                .block = options.block,
+                                .block_for_policy = options.block_for_policy,
+                                .reported_token = options.reported_token,
+                                .backups = options.backups};
+  if (options.find_ceiling) {
+    request.region_ceiling = options.find_ceiling(machine.domains().topology());
+  }
+  return request;
+}
+
 class Recovery {
  public:
   Recovery(storage::FileSystem& files, Clock& clock, const EtcdCall& call, const Pause& pause,
@@ -491,17 +504,12 @@ Status CheckSameService(const ClusterRecoveryOptions& options, const Id128& pres
              : journal::CheckSameService(options.source->log_id, present, where);
 }
 
-core::RecoveryRequest CreateRequest(const ClusterRecoveryOptions& options,
-                                    const core::Machine& machine) {
-  core::RecoveryRequest request{.token_floor = options.token_floor,
-                                .block = options.block,
-                                .block_for_policy = options.block_for_policy,
-                                .reported_token = options.reported_token,
-                                .backups = options.backups};
-  if (options.find_ceiling) {
-    request.region_ceiling = options.find_ceiling(machine.domains().topology());
-  }
-  return request;
+Result<ClusterRecoveryReport> PreviewRestore(const ClusterRecoveryOptions& options) {
+  const core::Machine& machine = *options.source->machine;
+  ClusterRecoveryReport report;
+  HF_ASSIGN_OR_RETURN(report.decision,
+                      core::DecideRecovery(machine, CreateRequest(options, machine), WallNow()));
+  return report;
 }
 
 Result<ClusterRecoveryReport> RecoverCluster(storage::FileSystem& files, Clock& clock,

@@ -75,9 +75,8 @@ struct ClusterRecoveryReport {
 Status CheckSameService(const ClusterRecoveryOptions& options, const Id128& present,
                         const std::string& where);
 
-// Returns what `options` say about the recovery of this state. It calls `find_ceiling`.
-core::RecoveryRequest CreateRequest(const ClusterRecoveryOptions& options,
-                                    const core::Machine& machine);
+// Returns the decision that a restore of `options.source` would make, without a look at etcd.
+Result<ClusterRecoveryReport> PreviewRestore(const ClusterRecoveryOptions& options);
 
 using Pause = std::function<void(Duration)>;
 

@@ -11,9 +11,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "common/storage/posix_file_system.h"
+#include "service/core/domains/domains.h"
 #include "service/journal/chunk_file.h"
 #include "service/journal/layout.h"
 #include "service/journal/log_id.h"
@@ -83,15 +85,13 @@ class Survey {
           !S_ISREG(info.st_mode) || !(journal::HasBackupSuffix(name) || BeginsLikeBackup(path))) {
         continue;
       }
-      const Result<journal::BackupOutline> outline =
-          MayBePlanted(of_folder, info)
-              ? PermissionDeniedError(
-                    "it belongs to another user, in a folder that anybody can write")
-              : journal::ReadBackupOutline(files_, path);
-      if (outline.ok()) {
+      if (MayBePlanted(of_folder, info)) {
+        findings_.skipped.push_back(
+            {path, "it belongs to another user, in a folder that anybody can write"});
+      } else if (const auto outline = journal::ReadBackupOutline(files_, path); outline.ok()) {
         candidates.push_back({path, *outline});
       } else {
-        findings_.skipped.push_back({path, outline.error().message});
+        HF_RETURN_IF_ERROR(SkipIfDamaged(path, outline.error()));
       }
     }
     std::ranges::stable_sort(candidates, std::greater(),
@@ -99,14 +99,10 @@ class Survey {
     return candidates;
   }
 
-  // The same for a folder that is only consulted, and so need not be readable or exist.
-  Candidates ListIfPossible(const std::string& folder) {
-    Result<Candidates> listed =
-        folder.empty() || !files_.Exists(folder) ? Candidates() : List(folder);
-    if (!listed.ok()) {
-      findings_.skipped.push_back({folder, listed.error().message});
-    }
-    return listed.ok() ? std::move(*listed) : Candidates();
+  // The same for a folder that need not exist.
+  Result<Candidates> ListIfPresent(const std::string& folder) {
+    std::error_code ignored;
+    return std::filesystem::is_directory(folder, ignored) ? List(folder) : Candidates();
   }
 
   // Verifies and replays one backup. With `is_choice`, it is chosen unless a newer one has been.
@@ -116,6 +112,9 @@ class Survey {
     reached = std::max(reached, state.backup.last_index);
     findings_.log_id = state.log_id;
     findings_.token_floor = std::max(findings_.token_floor, state.backup.token_floor);
+    if (const std::string& region = state.machine->domains().region(); !region.empty()) {
+      findings_.regions.insert(region);
+    }
     loaded_.push_back({path, core::StateFacts::Of(*state.machine)});
     if (is_choice &&
         (!chosen_.has_value() || loaded_[*chosen_].facts.IsOlderThan(loaded_.back().facts))) {
@@ -128,19 +127,32 @@ class Survey {
   // Between two recoveries, a backup knows all that the earlier ones do, so only the last is read.
   Status LoadNewest(const Candidates& candidates, const Id128& service, bool are_choices) {
     for (const auto& [path, outline] : candidates) {
+      if (!journal::IsSameService(outline.log_id, service)) {
+        continue;
+      }
+      // The header has a checksum of its own, so its floor counts even if the rest is damaged.
+      findings_.token_floor = std::max(findings_.token_floor, outline.token_floor);
       const auto reached = reached_.find({outline.log_id, outline.token_floor});
-      if (!journal::IsSameService(outline.log_id, service) ||
-          (reached != reached_.end() && reached->second >= outline.last_index_max) ||
+      if ((reached != reached_.end() && reached->second >= outline.last_index_max) ||
           std::ranges::any_of(loaded_,
                               [&](const Loaded& each) { return IsSamePath(each.path, path); })) {
         continue;
       }
-      const Status loaded = Load(path, are_choices);
-      if (!loaded.ok() && loaded.error().code == ErrorCode::kUnsupported) {
-        return loaded.error().WithContext(path + ", which is from a later release");
+      if (const Status loaded = Load(path, are_choices); !loaded.ok()) {
+        HF_RETURN_IF_ERROR(SkipIfDamaged(path, loaded.error()));
       }
-      if (!loaded.ok()) {
-        findings_.skipped.push_back({path, loaded.error().message});
+    }
+    return {};
+  }
+
+  // Which of two logs that have run side by side has served the clients, only the operator knows.
+  Status CheckForFork() const {
+    for (const Loaded& other : loaded_) {
+      if (chosen_.has_value() && loaded_[*chosen_].facts.IsOutlivedBy(other.facts, WallNow())) {
+        return InvalidArgument("SOURCE", "a file",
+                               fmt::format("{} follows a restore, but the log before that went on "
+                                           "for longer, in {}: name the file to restore",
+                                           loaded_[*chosen_].path, other.path));
       }
     }
     return {};
@@ -178,6 +190,16 @@ class Survey {
     core::StateFacts facts;
   };
 
+  // A file that is intact may know a revocation, and the operator can make it readable.
+  Status SkipIfDamaged(const std::string& path, const Error& error) {
+    if (error.code == ErrorCode::kPermissionDenied || error.code == ErrorCode::kUnsupported) {
+      return error.WithContext(path +
+                               " may be a newer backup, so make it readable or move it away");
+    }
+    findings_.skipped.push_back({path, error.message});
+    return {};
+  }
+
   storage::PosixFileSystem files_;
   Findings findings_;
   std::vector<Loaded> loaded_;
@@ -211,14 +233,11 @@ Result<Choice> ChooseBackup(const std::string& source, const Remains& remains,
       is_folder ? source : std::filesystem::absolute(source, ignored).parent_path().string();
   const bool is_own_folder = IsSamePath(folder, remains.backup_folder);
   Survey survey;
-  Candidates beside;
-  if (is_folder) {
-    HF_ASSIGN_OR_RETURN(beside, survey.List(folder));
-  } else {
-    HF_RETURN_IF_ERROR(survey.Load(source, /*is_choice=*/true));
-    beside = survey.ListIfPossible(folder);
-  }
-  const Candidates own = is_own_folder ? beside : survey.ListIfPossible(remains.backup_folder);
+  HF_RETURN_IF_ERROR(is_folder ? Status() : survey.Load(source, /*is_choice=*/true));
+  HF_ASSIGN_OR_RETURN(const Candidates beside, survey.List(folder));
+  HF_ASSIGN_OR_RETURN(const Candidates own, is_own_folder
+                                                ? Result<Candidates>(beside)
+                                                : survey.ListIfPresent(remains.backup_folder));
   HF_ASSIGN_OR_RETURN(const Id128 service, is_folder ? ChooseService(beside, remains.log_id, own)
                                                      : Result<Id128>(survey.log_id()));
   HF_RETURN_IF_ERROR(survey.LoadNewest(beside, service, /*are_choices=*/is_folder));
@@ -233,15 +252,17 @@ Result<Choice> ChooseBackup(const std::string& source, const Remains& remains,
   if (!is_own_folder) {
     HF_RETURN_IF_ERROR(survey.LoadNewest(own, service, /*are_choices=*/false));
   }
+  HF_RETURN_IF_ERROR(is_folder ? survey.CheckForFork() : Status());
   Choice choice = std::move(survey).Finish();
-  choice.matches_remains = IsZero(remains.log_id) ? HasService(own, service)
+  // The machine's own folder proves nothing about a file that may just have been copied there.
+  choice.matches_remains = IsZero(remains.log_id) ? !is_own_folder && HasService(own, service)
                                                   : journal::IsSameService(remains.log_id, service);
   return choice;
 }
 
 Result<Findings> ConsultBackups(const Remains& remains) {
   Survey survey;
-  const Candidates candidates = survey.ListIfPossible(remains.backup_folder);
+  HF_ASSIGN_OR_RETURN(const Candidates candidates, survey.ListIfPresent(remains.backup_folder));
   HF_ASSIGN_OR_RETURN(const Id128 service,
                       IsZero(remains.log_id)
                           ? FindOnlyService(candidates, "restore one, or move the wrong ones away")

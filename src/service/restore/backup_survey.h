@@ -2,6 +2,7 @@
 // recognized and ordered by their contents, never by their names or times.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,9 +28,10 @@ struct Findings {
   Id128 log_id{};  // That of one of the backups, or zero if there is none.
   // The facts of the last backup before each recovery, and of the last of all.
   std::vector<core::StateFacts> facts;
-  core::Token token_floor = 0;  // The highest in their headers.
+  core::Token token_floor = 0;    // The highest in their headers.
+  std::set<std::string> regions;  // The names that their states have.
   std::string newest_path;
-  std::vector<SkippedFile> skipped;  // They cannot be read, and may have been newer.
+  std::vector<SkippedFile> skipped;  // They are damaged or untrusted, and may have been newer.
 };
 
 struct Choice {

@@ -32,22 +32,20 @@ Status RunBackupCommand(const Config& config, const std::string& path,
              : UnavailableError("backup.command " + command.state().last_exit);
 }
 
-// Copies the last regular backup, and the last of all, unless that has been done.
+// Copies the backups after the last one that was copied. One that follows a change is left out once
+// there is a newer one.
 Status CopyNewBackups(const Config& config, storage::FileSystem& files, const Id128& log_id,
                       const std::stop_token& stop) {
   const BackupFolder folder(config, log_id);
   const std::vector<StoredBackup> backups = folder.List();
   const std::string copied = ReadBackupMarker(config, journal::kBackupCopiedName);
-  const auto last_copied =
-      std::ranges::find(backups, copied, std::bind_front(&BackupFolder::PathOf, &folder));
-  const auto last_regular =
-      std::ranges::find(backups.rbegin(), backups.rend(), false, &StoredBackup::follows_change);
-  for (auto backup = last_copied == backups.end() ? backups.begin() : last_copied + 1;
-       backup != backups.end(); ++backup) {
-    if (backup + 1 == backups.end() || backup + 1 == last_regular.base()) {
-      HF_RETURN_IF_ERROR(RunBackupCommand(config, folder.PathOf(*backup), stop));
-      HF_RETURN_IF_ERROR(
-          WriteBackupMarker(files, config, journal::kBackupCopiedName, folder.PathOf(*backup)));
+  // The paths are ordered like the numbers.
+  for (const StoredBackup& backup : backups) {
+    const std::string path = folder.PathOf(backup);
+    if (backup == backups.back() ? path != copied
+                                 : !backup.follows_change && !copied.empty() && path > copied) {
+      HF_RETURN_IF_ERROR(RunBackupCommand(config, path, stop));
+      HF_RETURN_IF_ERROR(WriteBackupMarker(files, config, journal::kBackupCopiedName, path));
     }
   }
   return {};

@@ -102,6 +102,7 @@ class BackupSchedule {
         ReadBackupMarker(config_, journal::kBackedUpName) != ToHex(stats.log_id);
     const bool is_regular = precedes_rise || is_new_log || regular == backups.rend() ||
                             regular->Age(WallNow()) >= config_.backup_interval;
+    needs_.has_failed = needs_.has_failed && HasUnsavedChange();
     const BootTime began = BootNow();
     if (!is_regular && (ReadBackupMarker(config_, journal::kBackupKnowsName) == ToHex(*digest) ||
                         !change_limit_.Allows(began))) {

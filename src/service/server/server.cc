@@ -171,8 +171,7 @@ void Server::CheckMachine() {
     health.alarms.push_back(
         {"BACKUP_OVERDUE",
          "no backup knows the last change to identities or to the limits of leases, so a restore "
-         "would "
-         "undo it",
+         "would undo it",
          "check the free space and permissions of backup.dir; the log has the error"});
   }
   telemetry_->SetMachineHealth(std::move(health));

@@ -275,7 +275,7 @@ Status SetBackupsAside(const Id128& log_id) {
   const Result<std::vector<std::string>> names = files.List(kServicePaths.backup_folder);
   for (const std::string& name : names.ok() ? *names : std::vector<std::string>()) {
     const std::string path = Path(kServicePaths.backup_folder) / name;
-    if (!name.ends_with(".hfb")) {
+    if (!journal::HasBackupSuffix(name)) {
       continue;
     }
     if (const auto backup = journal::ReadBackupOutline(files, path);

@@ -285,16 +285,6 @@ Status KeepFileRevocations(const DataDirectory& directory, const ClusterRecovery
   return WritePrivateFile(path, memory.Format());
 }
 
-Result<ClusterRecoveryReport> PreviewRestore(const DataDirectory& directory,
-                                             ClusterRecoveryOptions options) {
-  options.reported_token = std::max(options.reported_token, directory.ReadLastToken());
-  const core::Machine& machine = *options.source->machine;
-  ClusterRecoveryReport report;
-  HF_ASSIGN_OR_RETURN(report.decision,
-                      core::DecideRecovery(machine, CreateRequest(options, machine), WallNow()));
-  return report;
-}
-
 // The caller holds the data lock.
 Result<ClusterRecoveryReport> Replace(const MachineSetup& setup, const DataDirectory& directory,
                                       ClusterRecoveryOptions options, const Membership& record) {
@@ -349,7 +339,8 @@ Result<ClusterRecoveryReport> RecoverMachine(server::Config config,
   record.machines = ChooseRecoveredMachines(setup.self(), record.machines, setup.configured);
   options.reported_token = std::max(options.reported_token, earlier.token_floor);
   if (options.is_dry_run) {
-    return PreviewRestore(directory, std::move(options));
+    options.reported_token = std::max(options.reported_token, directory.ReadLastToken());
+    return engine::PreviewRestore(options);
   }
   // The time also orders recoveries that know nothing of each other.
   record.cluster.generation = std::max(

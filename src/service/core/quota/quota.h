@@ -163,8 +163,8 @@ class Quota final : public Part {
 
   Slot FindPool(NamespaceId id, const std::string& name) const;
   Status CheckOwner(NamespaceId id, const std::string& principal, const std::string& agent) const;
-  // Returns whether a recent recovery forbids leases in this namespace to grow.
   static void AddPromise(const Pool& pool, Duration lease_duration, Promises& promises);
+  // Returns whether a recent recovery forbids leases in this namespace to grow.
   bool IsBlocked(const Context& context, NamespaceId id) const;
   Slot FindAgent(NamespaceId id, const std::string& name) const;
   Lease* FindLease(Pool& pool, Slot agent) const;

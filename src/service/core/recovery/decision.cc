@@ -53,7 +53,7 @@ Result<RecoveryDecision> DecideRecovery(const Machine& machine, const RecoveryRe
   if (knows_no_policy) {
     own.blocks.others.quota = CountedFor(kQuotaLeaseMax + kReserveTime);
   }
-  StateFacts known = MergeFacts(std::move(own), request.backups);
+  StateFacts known = MergeFacts(std::move(own), request.backups, now);
   Result<TokenFloor> floor = ChooseTokenFloor(GatherEvidence(machine, request, known), now);
   if (!floor.ok()) {
     return floor.error();
@@ -61,7 +61,9 @@ Result<RecoveryDecision> DecideRecovery(const Machine& machine, const RecoveryRe
   settings.block_for_policy = true;
   std::vector<ShortBlock> short_blocks =
       FindShortBlocks(known.blocks, PlanOwnBlocks(machine, settings));
-  return RecoveryDecision{std::move(*floor), std::move(known), std::move(short_blocks)};
+  return RecoveryDecision{std::move(*floor),
+                          machine.index() > 0 ? std::optional(machine.last_wall()) : std::nullopt,
+                          std::move(known), std::move(short_blocks)};
 }
 
 RecoveryCommands PlanRecoveryCommands(const Machine& machine, const RecoverySettings& settings,

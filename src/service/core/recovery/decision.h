@@ -28,7 +28,8 @@ struct RecoveryRequest {
 
 struct RecoveryDecision {
   TokenFloor floor;
-  StateFacts known;  // What the state and the backups know together.
+  std::optional<WallTime> state_time;  // That of the last batch that is kept, if any is.
+  StateFacts known;                    // What the state and the backups know together.
   std::vector<ShortBlock> short_blocks;
 };
 

@@ -142,7 +142,7 @@ TEST_F(RestoreDecisionTest, ARevocationCountsInALogFromWhichARestoreHasBranchedO
   EXPECT_TRUE(Access(*live_).contains("leaver user")) << "the name was added again on purpose";
 }
 
-TEST_F(RestoreDecisionTest, OnlyANewerBackupLengthensTheBlocks) {
+TEST_F(RestoreDecisionTest, OtherBackupsLengthenTheBlocksWhileTheirLeasesCanLast) {
   const State old = Backup();
   SetTtlMax(NamespaceVerb::kCreate, "slow", Seconds(7200));
   const State newer = Backup();
@@ -154,7 +154,22 @@ TEST_F(RestoreDecisionTest, OnlyANewerBackupLengthensTheBlocks) {
   EXPECT_EQ(BlockOf(informed, "default"), Seconds(620));
   const State blocked = Backup();
   EXPECT_GE(BlockOf(Restore(*old, {blocked.get()}), "slow"), Seconds(7220));
+  EXPECT_GT(BlockOf(Restore(*newest, {newer.get()}), "slow"), Seconds(7000));
+  now_ += Seconds(7200);
   EXPECT_EQ(BlockOf(Restore(*newest, {newer.get()}), "slow"), Seconds(620));
+}
+
+TEST_F(RestoreDecisionTest, ADrillDoesNotOverruleTheLogThatWentOn) {
+  Change(IdentityAction::kAdd, "application", {HashNumbered(1)});
+  const State original = Backup();
+  Restore(*original, {});
+  const State drill = Backup();
+  live_ = Copy(*original);
+  now_ += Seconds(3600);
+  Change(IdentityAction::kAddToken, "application", {HashNumbered(2)});
+  const State real = Backup();
+  EXPECT_GT(Restore(*original, {drill.get(), real.get()}).token_floor, drill->last_token());
+  EXPECT_EQ(Access(*live_), Access(*real));
 }
 
 TEST_F(RestoreDecisionTest, WithoutAStateTheBackupsOrTheLongestPoliciesDecide) {

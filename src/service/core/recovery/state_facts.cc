@@ -15,6 +15,10 @@
 namespace holdfast::core {
 namespace {
 
+// Without this limit, a backup that is kept for years would block for endless locks that are long
+// gone.
+constexpr Duration kOlderStateRelevance = 7 * Seconds(86'400);
+
 using TokenHashes = std::vector<auth::TokenHash>;
 using RecordsByName = std::map<std::string, IdentityRecord>;
 
@@ -41,6 +45,29 @@ BeginRecovery RemainingBlocks(const Machine& machine) {
     }
   }
   return blocks;
+}
+
+BeginRecovery ShortenBlocks(BeginRecovery blocks, Duration passed) {
+  const auto shorten = [passed](BlockTimes& times) {
+    times = {std::max(times.locks - passed, Duration{}),
+             std::max(times.quota - passed, Duration{})};
+  };
+  shorten(blocks.others);
+  for (NamespaceBlock& block : blocks.namespaces) {
+    shorten(block.times);
+  }
+  return blocks;
+}
+
+// Returns the state that has the last word at the end.
+std::vector<StateFacts> SortByAuthority(const std::vector<StateFacts>& states, WallTime now) {
+  std::vector<StateFacts> sorted = states;
+  std::ranges::stable_sort(sorted, &StateFacts::IsOlderThan);
+  std::ranges::stable_partition(sorted, [&](const StateFacts& state) {
+    return std::ranges::any_of(
+        states, [&](const StateFacts& other) { return state.IsOutlivedBy(other, now); });
+  });
+  return sorted;
 }
 
 void AppendMissing(TokenHashes& tokens, const TokenHashes& more) {
@@ -116,20 +143,30 @@ StateFacts StateFacts::Of(const Machine& machine) {
   return facts;
 }
 
-StateFacts MergeFacts(StateFacts own, std::vector<StateFacts> others) {
+// A clock that was ahead does not count, and neither does one that was behind: this state's token
+// shows when its recovery took place at the earliest.
+bool StateFacts::IsOutlivedBy(const StateFacts& other, WallTime now) const {
+  return other.IsOlderThan(*this) && other.last.time > last.time && other.last.time <= now &&
+         TokenOfClock(other.last.time) > last.token + kClockTokenTolerance;
+}
+
+StateFacts MergeFacts(StateFacts own, std::vector<StateFacts> others, WallTime now) {
   StateFacts merged;
   merged.blocks = own.blocks;
   for (const StateFacts& other : others) {
-    // The leases of an older state were over, or blocked for, before `own` came to be.
-    if (!other.IsOlderThan(own)) {
-      merged.blocks = LongerBlocks(merged.blocks, other.blocks);
+    // The restore after an older state may not have known it, but its leases have been running out.
+    const Duration age =
+        other.IsOlderThan(own) ? std::max(now - other.last.time, Duration{}) : Duration{};
+    if (age < kOlderStateRelevance) {
+      merged.blocks = LongerBlocks(merged.blocks, ShortenBlocks(other.blocks, age));
     }
   }
   others.insert(others.begin(), own);
-  std::ranges::stable_sort(others, &StateFacts::IsOlderThan);
+  others = SortByAuthority(others, now);
   RecordsByName records;
   for (const StateFacts& state : others) {
     ContinueIdentities(records, state.identities);
+    merged.last = {std::max(merged.last.token, state.last.token), state.last.time};
     AppendMissing(merged.revoked_tokens, state.revoked_tokens);
     AppendMissing(merged.revoked_file_tokens, state.revoked_file_tokens);
   }
@@ -142,7 +179,6 @@ StateFacts MergeFacts(StateFacts own, std::vector<StateFacts> others) {
                   [&](const IdentityToken& token) { return revoked.contains(token.hash); });
     merged.identities.push_back(std::move(record));
   }
-  merged.last = others.back().last;
   merged.index = others.back().index;
   return merged;
 }

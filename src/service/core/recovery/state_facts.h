@@ -29,12 +29,15 @@ struct StateFacts {
   bool IsOlderThan(const StateFacts& other) const {
     return last.token != other.last.token ? last.token < other.last.token : index < other.index;
   }
+  // Whether `other` is older by that order, but its log was still written after this one had ended.
+  // This one is then a restore that was given up, or was only a drill.
+  bool IsOutlivedBy(const StateFacts& other, WallTime now) const;
 };
 
 // Returns what `own` and the other states of its service know together. The newest has the last
 // word about identities, but a revocation or removal counts in any of them: an older state may be
 // the end of a log from which a restore has branched off without knowing it.
-StateFacts MergeFacts(StateFacts own, std::vector<StateFacts> others);
+StateFacts MergeFacts(StateFacts own, std::vector<StateFacts> others, WallTime now);
 
 // Returns the commands that give `machine` the identities and revocations of `known`.
 std::vector<Command> PlanIdentityChanges(const Machine& machine, const StateFacts& known);
