@@ -162,6 +162,10 @@ Result<Object> ContinueCluster(const RecoveryFlags& flags, const RecoveryTarget&
 }
 
 Result<Object> RestoreBackup(const RecoveryFlags& flags) {
+  if (std::error_code ignored;
+      std::filesystem::equivalent(flags.source, flags.directory, ignored)) {
+    return InvalidArgument("DIR", "a new data directory", "DIR is the same as SOURCE");
+  }
   HF_ASSIGN_OR_RETURN(const RecoveryTarget target, FindTarget(flags));
   HF_ASSIGN_OR_RETURN(restore::Choice backup,
                       restore::ChooseBackup(flags.source, target.remains, flags.accept_other_log));

@@ -46,6 +46,7 @@ class OwnEtcd(Case):
         wait_for_backup(backups_of(host))
         last = cluster.token("before")
         self.assert_error(host.run(*restore_words(host), "-o", "json"), UNAVAILABLE, contains="with a quorum")
+        self.assertIn("with a quorum", host.json(*restore_words(host), "--dry-run")["would_refuse"])
         self.assertGreater(cluster.token("still-serving"), last)
 
         host.stop()

@@ -330,6 +330,23 @@ class Sources(Case):
     def test_an_empty_folder_is_refused(self):
         self.backups.mkdir()
         self.assert_refused("contains no backup", "restore", self.backups, self.data)
+        self.assert_refused("the same as SOURCE", "restore", self.backups, self.backups)
+
+    def test_the_backup_of_a_drill_is_not_taken_for_the_newest(self):
+        clock = WallClockShim(self)
+        clock.shift(-3600)
+        self.start(env=clock.env)
+        self.tool("restore", self.backups, self.path("drill"), env=clock.env)
+        drill = self.server(name="drill", env=clock.env)
+        drill.json("backup", str(self.backups / "drill.hfb"))
+        drill.stop()
+        clock.shift(0)
+        self.grant()
+        real = self.back_up("backups/real.hfb")
+        self.lose_data()
+        self.assert_refused("name the file to restore", "restore", self.backups, self.data)
+        self.tool("restore", real, self.data)
+        self.resume()
 
     def test_a_folder_with_two_services_needs_something_that_tells_them_apart(self):
         self.start()
@@ -370,6 +387,7 @@ class Sources(Case):
         for directory in (self.data, self.path("new")):
             planned = self.tool("restore", self.backups, directory, "--dry-run")
             self.assertEqual(read_tree(self.folder), before)
+            self.assertEqual("would_refuse" in planned, directory == self.data)
         self.assertEqual([planned["contents"][key] for key in ("namespaces", "locks", "last_token")],
                          ["default,kept", 1, str(self.highest)])
         self.assert_refused("already contains a log", "restore", backup, self.data)
