@@ -28,13 +28,13 @@ from unittest import mock
 
 from cluster.chaos import Deck, choose
 from cluster.restores_judges import ROWS, TOKEN_EPOCH, Calendar, Change, Credential, GuardedTable, Ledger
-from cluster.restores_services import GeneratedCluster, PackagedServer
+from cluster.restores_services import USAGE, GeneratedCluster, PackagedServer
 from lib import harness, machines
 
 SERVICES = {"server": PackagedServer, "cluster": GeneratedCluster}
 DISASTERS = ("crash", "restore_folder", "restore_newest", "restore_old", "restore_alone", "restore_twice", "recover",
              "recover_empty", "refused_clock", "fast_clock", "low_floor", "high_floor", "total_loss")
-USAGE, NOT_ACQUIRED, NOT_PERMITTED = 64, 75, 77
+NOT_ACQUIRED, NOT_PERMITTED = 75, 77
 MINUTE, HOUR, DAY = 60, 3600, 86_400
 # A cluster reserves the tokens of 10 s in etcd, and each recovery may continue above those.
 RESERVED_SECONDS = 10
@@ -286,7 +286,9 @@ class Run:
     def refused_clock(self):
         source, now = self._any_source(), self.calendar.now()
         behind = self.last_backed_up - MINUTE - now
-        for error in (TOKEN_EPOCH - DAY - now, 6 * 365 * DAY, behind):
+        self.calendar.set_error(TOKEN_EPOCH - DAY - now)
+        self.case.assert_error(self._restore(source), **self.service.refusal_of_ancient_clock)
+        for error in (6 * 365 * DAY, behind):
             self.calendar.set_error(error)
             self.case.assert_error(self._restore(source), USAGE, contains="--token-floor")
         if self.dice.random() < 0.5:

@@ -7,6 +7,7 @@ import signal
 
 from lib import harness, machines
 
+USAGE, UNAVAILABLE = 64, 69
 # The lines that the identity `shop` has in its token file at first, and again whenever an old folder comes back.
 FILE_TOKENS = tuple(f"token-of-a-token-file-{number}" for number in range(12))
 
@@ -15,6 +16,7 @@ class PackagedServer:
     """A single server with the configuration of the package, and with an administrator."""
 
     file_tokens = ()  # A single server does not remember what its token files had.
+    refusal_of_ancient_clock = {"code": USAGE, "contains": "--token-floor"}
 
     def __init__(self, case):
         self.root = pathlib.Path(case.path("holdfast"))
@@ -68,6 +70,8 @@ class GeneratedCluster:
     """Three machines from `holdfast cluster init`. Restores and recoveries run on the chosen one."""
 
     file_tokens = FILE_TOKENS
+    # No floor would help, because the machine's certificates are not valid yet at that time.
+    refusal_of_ancient_clock = {"code": UNAVAILABLE, "contains": "correct this clock"}
 
     def __init__(self, case):
         self.cluster = case.cluster(options=("--app", "shop=default"), start=False)
