@@ -26,6 +26,6 @@ with_line(parts.h "#include \"service/core/sessions/sessions.h\"\n"
           "#include \"service/core/sessions/sessions.h\"\n#include \"tests/trial_part/tallies.h\"\n")
 with_line(parts.h "  CentralQuota central{namespaces, central_pools, quota};\n"
           "  CentralQuota central{namespaces, central_pools, quota};\n  Tallies tallies;\n")
-with_line(parts.h "self.identities)" "self.identities, self.tallies)")
+with_line(parts.h "self.run_copies)" "self.run_copies, self.tallies)")
 with_line(limits.h "kFeatureLevelMax = 8" "kFeatureLevelMax = 9")
 file(WRITE "${OUTPUT}" "${text}")
