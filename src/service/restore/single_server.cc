@@ -41,7 +41,8 @@ Result<std::unique_ptr<core::Machine>> ReplayKept(storage::FileSystem& files,
     Status fed;
     HF_RETURN_IF_ERROR(
         journal::WalkLog(files, directory, kept.log_id, [&](const journal::WalkedEntry& place) {
-          if (fed.ok() && place.entry.index == next && next++ <= kept.last_index) {
+          if (fed.ok() && place.entry.index == next && next <= kept.last_index) {
+            ++next;
             fed = replayer.Feed(place.entry);
           }
         }));

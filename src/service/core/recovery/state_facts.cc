@@ -161,7 +161,8 @@ StateFacts MergeFacts(StateFacts own, std::vector<StateFacts> others, WallTime n
       merged.blocks = LongerBlocks(merged.blocks, ShortenBlocks(other.blocks, age));
     }
   }
-  others.insert(others.begin(), own);
+  RecordsByName own_records = IndexByName(own.identities);
+  others.insert(others.begin(), std::move(own));
   others = SortByAuthority(others, now);
   RecordsByName records;
   for (const StateFacts& state : others) {
@@ -171,7 +172,7 @@ StateFacts MergeFacts(StateFacts own, std::vector<StateFacts> others, WallTime n
     AppendMissing(merged.revoked_file_tokens, state.revoked_file_tokens);
   }
   // A log that was recovered without any state may lack names that the restored one has.
-  records.merge(IndexByName(own.identities));
+  records.merge(own_records);
   const std::set<auth::TokenHash> revoked(merged.revoked_tokens.begin(),
                                           merged.revoked_tokens.end());
   for (auto& [name, record] : records) {
