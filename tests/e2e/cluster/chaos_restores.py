@@ -72,7 +72,7 @@ class Run:
         self.calendar.advance(DAY)  # A clock that is set back must not precede the certificates.
         self.ledger.credentials = [Credential("shop", token, None) for token in self.service.file_tokens]
         self.copies = []
-        self._start_and_await_backup(self.service.found)
+        self._await_backups_since(self._change(self.service.found).begun)
         self.grant()
 
     def round(self, disaster):
@@ -185,28 +185,32 @@ class Run:
         self.json("backup", path)
         self.copies.append(path)
 
-    def _known_until(self, folder):
+    def _preview(self, folder):
         answer = harness.run("restore", folder, self.case.path("dry/data"), "--dry-run", "-o", "json")
         assert answer.code == 0 and not os.path.exists(self.case.path("dry")), answer
-        return parse_time(answer.json["known_until"])
+        return answer.json
 
-    def _await_backups_since(self, begun):
+    def _await_backups(self, matches):
+        """Waits for a backup whose preview matches on each machine. Returns the time that all of them know."""
+        times = []
         for folder in self.service.backup_folders():
             seen = set()
 
-            def has_backup(folder=folder, seen=seen):
+            def find_backup(folder=folder, seen=seen):
                 new = set(folder.glob("*.hfb")) - seen
                 seen |= new
-                return new and self._known_until(folder) >= begun
-            harness.wait_until(has_backup, f"a backup in {folder} knows the last change", BACKUP_DEADLINE)
+                return new and matches(found := self._preview(folder)) and found
+            found = harness.wait_until(find_backup, f"a backup in {folder} knows the last change", BACKUP_DEADLINE)
+            times.append(parse_time(found["known_until"]))
+        return min(times)
+
+    def _await_backups_since(self, begun):
+        self._await_backups(lambda found: parse_time(found["known_until"]) >= begun)
         self.last_backed_up = begun
 
     def await_backup(self, change):
         self._await_backups_since(change.begun)
         change.backed_up = True
-
-    def _start_and_await_backup(self, start):
-        self._await_backups_since(self._change(start).begun)
 
     # Disasters. Each begins when all processes have been killed, and ends with a service that grants locks.
 
@@ -221,7 +225,10 @@ class Run:
         self.ledger.forget_after(known_until)
         self.lead += RESERVED_SECONDS
         started = time.monotonic()
-        self._start_and_await_backup(self.service.start)
+        self._change(self.service.start)
+        # A node's first backup may end with the recovery's own entry, which is older than the start.
+        self.last_backed_up = self._await_backups(
+            lambda found: int(found["contents"]["last_token"]) >= int(report["token_floor"]))
 
         self._check_credentials()
         assert self.json("acquire", "blocked", code=NOT_ACQUIRED)["outcome"] == "GRANTS_BLOCKED"
