@@ -81,7 +81,8 @@ bool RepeatsAToken(std::uint32_t seed) {
   Token last = random() % 2 == 0 ? 0 : TokenOfClock(now);
   std::vector<TokenSighting> backups;
   for (int step = 0; step < 200; ++step) {
-    const Token passed = 1 + random() % (random() % 2 == 0 ? 1000 : kTokensPerDay);
+    const Token passed_max = random() % 2 == 0 ? 1000 : kTokensPerDay;
+    const Token passed = 1 + random() % passed_max;
     now += std::chrono::microseconds(passed);
     last += random() % 2 == 0 ? passed : random() % passed;
     if (backups.empty() || random() % 2 == 0) {
