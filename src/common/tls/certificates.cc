@@ -90,7 +90,7 @@ std::string NameConstraintsFor(const std::vector<std::string>& hosts) {
              : text + ",excluded;IP:0.0.0.0/0.0.0.0,excluded;IP:::/::";
 }
 
-std::vector<std::string> HostsOf(const X509* certificate) {
+std::vector<std::string> ListHosts(const X509* certificate) {
   const Owned<GENERAL_NAMES, GENERAL_NAMES_free> names(static_cast<GENERAL_NAMES*>(
       X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
   std::vector<std::string> hosts;
@@ -235,12 +235,10 @@ Result<std::string> IssueCertificate(const CertificateRequest& request,
 
 Result<std::string> IssueChain(const std::string& subject, Duration life,
                                const Authority& intermediate) {
-  const std::vector<Certificate> issuer = ReadCertificates(intermediate.certificate);
   HF_ASSIGN_OR_RETURN(const std::string key, PublicKeyOf(subject));
   // OpenSSL and Java compare a common name with the constraints if it could be a host name.
-  const CertificateRequest request{
-      key,  "Holdfast API", issuer.empty() ? std::vector<std::string>() : HostsOf(issuer[0].get()),
-      true, false,          life};
+  const CertificateRequest request{key,  "Holdfast API", HostsOf(intermediate.certificate),
+                                   true, false,          life};
   HF_ASSIGN_OR_RETURN(const std::string certificate, IssueCertificate(request, intermediate));
   return certificate + intermediate.certificate;
 }
@@ -261,6 +259,11 @@ Result<Validity> ValidityOf(const std::string& certificate) {
   }
   return Validity{TimeOf(X509_get0_notBefore(parsed[0].get())),
                   TimeOf(X509_get0_notAfter(parsed[0].get()))};
+}
+
+std::vector<std::string> HostsOf(const std::string& certificate) {
+  const std::vector<Certificate> parsed = ReadCertificates(certificate);
+  return parsed.empty() ? std::vector<std::string>() : ListHosts(parsed[0].get());
 }
 
 std::string IssuerOf(const std::string& certificate) {

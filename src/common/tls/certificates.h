@@ -67,6 +67,8 @@ bool NamesAsIssuer(const std::string& certificate, const std::string& authority)
 bool IsSignedBy(const std::string& chain, const std::string& authorities);
 // Returns whether two CA files share a CA, or one has a CA that the other has signed.
 bool AuthoritiesOverlap(const std::string& authorities, const std::string& others);
+// Returns the DNS names and IP addresses of the first certificate.
+std::vector<std::string> HostsOf(const std::string& certificate);
 bool IsValidForHost(const std::string& certificate, const std::string& host);
 
 }  // namespace holdfast::tls
