@@ -88,6 +88,7 @@ enum class Bug {
   kServedPastValidity,         // a region answers for a domain until it hears that it is gone
   kValidityFromRetry,          // a renewal that is found done counts from its latest attempt
   kTokensAboveCeiling,         // a log grants in a domain without a look at its ceiling
+  kNewLogSkipsBlock,           // a region's new log grants while leases of its lost one still run
   kNewLogIgnoresCeilings,      // a region's new log grants below the tokens of its lost one
   kGateTwoSkipped,             // a region serves what has passed gate one, whatever it promised
   kFailsafeWithOneMissing,     // all promises but one will do
@@ -199,6 +200,12 @@ enum class Bug {
   kChainNamesUnfinished,       // an event follows an operation whose outcome is unknown
   kFloorFromOperatorOnly,      // a restore takes the token floor that the operator has typed
   kRisesAboveDownNode,         // the feature level rises without regard to nodes that are down
+  kQuorumYieldsToRecovery,     // A quorum yields to a recovery that did not know of it.
+  kRegionsFromFolder,          // A command takes the list of regions from its folder.
+  kSyncTrustsSource,           // `identity sync` copies from a source that is behind.
+  kCopyOmitsRevocations,       // A new region does not learn which tokens were revoked.
+  kIgnoresClaim,               // A command changes a cluster that another one is changing.
+  kFoundsListedRegion,         // Only the folder says whether a region has run before.
 };
 
 #ifdef HOLDFAST_PLANTED_BUGS

@@ -131,6 +131,14 @@ bool IsListed(const Machines& machines, const Machine& machine) {
   return std::find(machines.begin(), machines.end(), machine) != machines.end();
 }
 
+void AddMissing(const Machines& machines, Machines& list) {
+  for (const Machine& machine : machines) {
+    if (!IsListed(list, machine)) {
+      list.push_back(machine);
+    }
+  }
+}
+
 const Machine* FindMachine(const Machines& machines, std::string_view name) {
   const auto found = std::find_if(machines.begin(), machines.end(),
                                   [name](const Machine& machine) { return machine.name == name; });

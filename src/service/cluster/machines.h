@@ -19,6 +19,9 @@ inline constexpr const char* kAdminCertificateName = "holdfast-admin";
 // duplicate takes the place of a checksum.
 inline constexpr const char* kMachinesKey = "holdfast-cluster/machines";
 inline constexpr const char* kDuplicateKey = "holdfast-cluster/machines-duplicate";
+// These keys in etcd have the StoredRecord of the administrators.
+inline constexpr const char* kRecordKey = "holdfast-cluster/change";
+inline constexpr const char* kHolderKey = "holdfast-cluster/change-holder";
 
 // The name of the cluster whose etcd is the global tier, and of its folder in a machine's folder.
 inline constexpr const char* kGlobalName = "global";
@@ -61,6 +64,8 @@ std::string JoinAddresses(const Machines& machines, Port which);
 
 // Whether the list has this machine, with the same name and the same address.
 bool IsListed(const Machines& machines, const Machine& machine);
+// Appends each of `machines` that `list` does not have yet.
+void AddMissing(const Machines& machines, Machines& list);
 // Returns null if no machine has this name.
 const Machine* FindMachine(const Machines& machines, std::string_view name);
 

@@ -5,6 +5,8 @@
 
 #include <fmt/core.h>
 
+#include "common/base/planted.h"
+
 namespace holdfast::cluster {
 namespace {
 
@@ -18,6 +20,13 @@ const T* FindIf(const std::vector<T>& items, Predicate predicate) {
 }
 
 }  // namespace
+
+bool Membership::KnowsOf(const Machines& others) const {
+  return asked.empty() || Planted(Bug::kQuorumYieldsToRecovery) ||
+         std::ranges::all_of(others, [this](const Machine& machine) {
+           return IsListed(asked, machine) || IsListed(machines, machine);
+         });
+}
 
 const Member* View::FindMember(std::uint64_t id) const {
   return FindIf(members, [id](const Member& member) { return member.id == id; });
@@ -46,6 +55,12 @@ Machines View::VotingMachines() const {
     }
   }
   return voting;
+}
+
+bool Report::Voids(const Membership& recovered) const {
+  return has_quorum && view.has_value() &&
+         membership.cluster.generation < recovered.cluster.generation &&
+         !recovered.KnowsOf(view->VotingMachines());
 }
 
 const Report* Observation::ReportOf(const std::string& name) const {
@@ -102,12 +117,20 @@ std::string Observation::FindStrayRecord() const {
   return {};
 }
 
+const Report* Observation::FindOverlookedQuorum(const Membership& recovered) const {
+  const Contact* found = FindIf(contacts, [&](const Contact& contact) {
+    return contact.report.has_value() && contact.report->Voids(recovered);
+  });
+  return found == nullptr ? nullptr : &*found->report;
+}
+
 const Report* Observation::NewestCluster() const {
   const Report* newest = nullptr;
   for (const Contact& contact : contacts) {
     if (contact.report.has_value() && contact.report->membership.phase == Phase::kVoter &&
         (newest == nullptr ||
-         contact.report->membership.cluster.generation > newest->membership.cluster.generation)) {
+         contact.report->membership.cluster.generation > newest->membership.cluster.generation) &&
+        FindOverlookedQuorum(contact.report->membership) == nullptr) {
       newest = &*contact.report;
     }
   }

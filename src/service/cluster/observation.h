@@ -2,6 +2,7 @@
 // startup.h and maintenance.h depend on nothing else.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -49,6 +50,13 @@ struct Membership {
   std::uint64_t member_id = 0;
   // The last list of machines that it has read from etcd, or else the configured one.
   Machines machines;
+  // The machines that the cluster's recovery has asked, whether or not they responded. It is empty
+  // for a founded cluster, and for a recovery by release 0.4.0.
+  Machines asked = {};
+
+  // Whether the cluster's recovery has asked each of these machines, or the cluster lists it now.
+  // A recovery that did not record whom it asked counts as knowing of every machine.
+  bool KnowsOf(const Machines& others) const;
 
   bool operator==(const Membership&) const = default;
 };
@@ -97,6 +105,18 @@ struct View {
   const Machine* MachineOf(const Member& member) const;
 };
 
+// What administrators keep in the cluster's etcd about the change that is in progress. A supervisor
+// does not interpret the text.
+struct StoredRecord {
+  static constexpr std::size_t kHolderBytesMax = 1024;
+  static constexpr std::size_t kTextBytesMax = 64 * 1024;
+
+  std::string holder;  // A request that names another holder is refused.
+  std::string text;
+  std::int64_t revision = 0;  // It is 0 if no record has ever been stored.
+  View view;                  // It was read after the record.
+};
+
 // The status that a supervisor reports to other supervisors and to `holdfast cluster`.
 struct Report {
   Membership membership;
@@ -126,6 +146,14 @@ struct Report {
   bool awaits_tier = false;        // Its region has never reached the tier, and grants nothing.
   Stopping stopping = Stopping::kNo;
   std::vector<std::string> warnings;  // The alarms about its disk, certificates and backups.
+  std::string region;      // With global.follow_voters, this is the setting global.region.
+  Machines callers;        // The supervisors that have recently asked for this report.
+  std::string invitation;  // The CA certificate that its owner offers; see invitations.h.
+  std::vector<std::string> accepted_invitations;  // tls::IssuerOf of each one that it trusts.
+
+  // Whether this machine serves a quorum from before the recovery of `recovered`, with a voter of
+  // which that recovery did not know. Such a recovery is void, and replaces nothing.
+  bool Voids(const Membership& recovered) const;
 };
 
 // The result of asking one machine.
@@ -154,7 +182,10 @@ struct Observation {
   // Returns the name of a node that has a record but no member, or an empty string. The leader
   // trims behind a majority of the records, so it must be deleted before the members change again.
   std::string FindStrayRecord() const;
-  // Returns the report of a voter in the cluster with the highest generation, or null.
+  // Returns a report that makes the recovery of `recovered` void, or null.
+  const Report* FindOverlookedQuorum(const Membership& recovered) const;
+  // Returns the report of a voter in the cluster with the highest generation, or null. It ignores
+  // void recoveries.
   const Report* NewestCluster() const;
   // Returns a text that identifies the disks of these machines if all are empty, and otherwise an
   // empty string. It is never the same again once one of them has been used or wiped.

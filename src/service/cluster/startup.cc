@@ -13,10 +13,6 @@ namespace {
 
 using Step = StartupPlan::Step;
 
-constexpr const char* kRecoverAdvice =
-    "if most machines have lost their disks, run `holdfast recover` on one that still has its "
-    "data, or `holdfast restore`";
-
 StartupPlan Wait(std::string problem) {
   StartupPlan plan;
   plan.problem = std::move(problem);
@@ -46,6 +42,22 @@ bool IsOutOfSpace(const Observation& seen) {
     return contact.report.has_value() && contact.report->member.has_value() &&
            contact.report->member->no_space;
   });
+}
+
+bool IsQuorumReported(const Observation& seen) {
+  return seen.view.has_value() || std::ranges::any_of(seen.contacts, [](const Contact& contact) {
+           return contact.report.has_value() && contact.report->has_quorum;
+         });
+}
+
+// It is false for every machine of a new cluster until the first node has data.
+bool ShowsEarlierState(const Contact& contact) {
+  if (!contact.report.has_value()) {
+    return false;
+  }
+  const Report& report = *contact.report;
+  return report.has_backups || report.membership.cluster.generation > 0 ||
+         (report.membership.phase != Phase::kEmpty && !report.lacks_node_data);
 }
 
 // Returns the step that must come before the next change of etcd's members, if there is one.
@@ -100,8 +112,8 @@ StartupPlan PlanFounding(const LocalFacts& local, const Observation& seen) {
   const Membership& own = local.membership;
   if (own.phase != Phase::kEmpty || local.has_node_data || local.has_member_data ||
       local.is_membership_lost) {
-    return Wait(fmt::format("this machine has belonged to a cluster, but finds none to join; {}",
-                            kRecoverAdvice));
+    return Wait(fmt::format("this machine has belonged to a cluster, but finds none to join{}",
+                            AdviseRecovery(local, seen)));
   }
   const bool is_first = own.machines.front().name == local.self.name;
   std::string why = WhyNotAllEmpty(local, seen);
@@ -110,12 +122,13 @@ StartupPlan PlanFounding(const LocalFacts& local, const Observation& seen) {
                            local.permit_volumes == seen.DescribeEmptyVolumes(own.machines));
   if (why.empty() && !(is_first && has_permit)) {
     why = fmt::format(
-        "{} needs a permit for that; if this cluster has never run, run `holdfast cluster found`",
+        "{} needs a permit for that; if this cluster has never run, run `holdfast cluster found`, "
+        "and otherwise its state must come from a backup",
         own.machines.front().name);
   }
   if (!why.empty()) {
-    return Wait(fmt::format("there is no cluster to join, and none is founded because {}; {}", why,
-                            kRecoverAdvice));
+    return Wait(fmt::format("there is no cluster to join, and none is founded because {}{}", why,
+                            AdviseRecovery(local, seen)));
   }
   Membership record = own;
   record.phase = Phase::kFounding;
@@ -175,16 +188,19 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
   if (newest->membership.cluster.generation < own.cluster.generation) {
     return Wait(fmt::format(
         "a recovery has replaced the cluster of {}, and the recovered machine does not respond; "
-        "start it, or stop the others and run `holdfast recover` again",
-        newest->membership.name));
+        "start it, or {}",
+        newest->membership.name,
+        IsQuorumReported(seen)
+            ? "wipe this machine to rejoin that cluster, which still has a quorum"
+            : "stop the others and run `holdfast recover` again"));
   }
   const ClusterId& cluster = newest->membership.cluster;
   if (SeesOtherCluster(own.phase == Phase::kEmpty ? cluster : own.cluster, seen)) {
     return Wait("the listed machines belong to different clusters; wipe those that are wrong");
   }
   if (!seen.view.has_value() || seen.view->etcd_id != cluster.etcd_id) {
-    return Wait(fmt::format("cannot join the cluster of {} until it has a quorum; {}",
-                            newest->membership.name, kRecoverAdvice));
+    return Wait(fmt::format("cannot join the cluster of {} until it has a quorum{}",
+                            newest->membership.name, AdviseRecovery(local, seen)));
   }
   const View& view = *seen.view;
   if (view.machines.empty()) {
@@ -194,7 +210,8 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
     return Wait(
         "this machine is not in the cluster's list; stop it, or run `holdfast cluster add`");
   }
-  Membership record{local.self.name, Phase::kJoining, cluster, 0, view.machines};
+  Membership record{local.self.name, Phase::kJoining,         cluster, 0,
+                    view.machines,   newest->membership.asked};
   if (!local.damage.empty() && view.MemberOf(local.self) == nullptr) {
     return Take(Step::kReset, WithoutMember(record));
   }
@@ -281,9 +298,12 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
     return PlanRemoved(local, seen, *view);
   }
   if (local.is_renamed || IsReaddressed(own.machines, local.self)) {
-    return Wait(
+    return Wait(fmt::format(
         "the cluster knows this machine by another address; run `holdfast cluster replace` with "
-        "--with, or `holdfast recover` on one machine if most addresses have changed");
+        "--with{}",
+        IsQuorumReported(seen)
+            ? ""
+            : ", or `holdfast recover` on one machine if most addresses have changed"));
   }
   // A member that forgets its log and its votes could undo a commit, so its ID is never used again.
   const bool has_lost_data =
@@ -317,8 +337,7 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   } else if (SeesOtherCluster(own.cluster, seen)) {
     plan.problem = "the listed machines belong to different clusters; wipe those that are wrong";
   } else if (view == nullptr && !seen.contacts.empty()) {
-    plan.problem =
-        fmt::format("etcd has no quorum, so start the other machines; {}", kRecoverAdvice);
+    plan.problem = "etcd has no quorum, so start the other machines" + AdviseRecovery(local, seen);
   } else if (local.member.has_value() && local.member->no_space) {
     plan.problem =
         "etcd is out of space, and is defragmented once all members are healthy; run `holdfast "
@@ -340,7 +359,82 @@ StartupPlan PlanLeaving(const LocalFacts& local, const Membership& newer) {
         newer.cluster.token_floor, token));
   }
   return Take(Step::kSetAside,
-              {local.self.name, Phase::kNoMember, newer.cluster, 0, newer.machines});
+              {local.self.name, Phase::kNoMember, newer.cluster, 0, newer.machines, newer.asked});
+}
+
+// A machine that keeps its data must not join another cluster with it.
+StartupPlan PlanStaying(const LocalFacts& local, const Observation& seen) {
+  const Phase phase = local.membership.phase;
+  return phase == Phase::kJoining || phase == Phase::kVoter ? PlanMember(local, seen)
+                                                            : StartupPlan();
+}
+
+// The cluster of `newer` was recovered after this machine's own. The operator has given up only the
+// machines that the recovery knew of, and any other may be part of a quorum with newer state.
+StartupPlan PlanBesideRecovery(const LocalFacts& local, const Observation& seen,
+                               const Membership& newer) {
+  const bool is_known = newer.KnowsOf({local.self});
+  if (local.membership.phase == Phase::kFounding ||
+      (is_known && newer.KnowsOf(local.recent_voters))) {
+    return PlanLeaving(local, newer);
+  }
+  StartupPlan plan = PlanStaying(local, seen);
+  if (seen.view.has_value() && seen.view->etcd_id == local.membership.cluster.etcd_id) {
+    return plan;
+  }
+  plan.problem =
+      is_known ? fmt::format(
+                     "{} belongs to a recovery that did not know of all machines here; this one "
+                     "joins it shortly, unless its own cluster regains a quorum",
+                     newer.name)
+               : fmt::format(
+                     "{} belongs to a recovery that did not know of this machine, which therefore "
+                     "keeps its data; start the other machines of this cluster to keep it, or else "
+                     "stop this one",
+                     newer.name);
+  return plan;
+}
+
+// Returns the highest token that this machine or a responding one of its cluster has seen.
+std::uint64_t FindLastToken(const LocalFacts& local, const Observation& seen) {
+  std::uint64_t token = local.last_token;
+  for (const Contact& contact : seen.contacts) {
+    if (contact.report.has_value() &&
+        contact.report->membership.cluster == local.membership.cluster) {
+      token = std::max(token, contact.report->last_token);
+    }
+  }
+  return token;
+}
+
+// This machine's cluster comes from a recovery that overlooked the quorum of the machine `voter`.
+// The quorum has the newer state. But once both clusters have granted locks, only an operator can
+// choose between them.
+StartupPlan PlanVoidRecovery(const LocalFacts& local, const Observation& seen,
+                             const std::string& voter) {
+  const std::uint64_t token = FindLastToken(local, seen);
+  const bool has_granted = token > local.membership.cluster.token_floor;
+  // The node's last token is final only once it has stopped.
+  if (const Report* quorum = seen.FindOverlookedQuorum(local.membership);
+      quorum != nullptr && !has_granted && !local.node_runs) {
+    const Membership& theirs = quorum->membership;
+    return Take(Step::kSetAside, {local.self.name, Phase::kNoMember, theirs.cluster, 0,
+                                  theirs.machines, theirs.asked});
+  }
+  StartupPlan plan = PlanStaying(local, seen);
+  plan.run_node = false;
+  plan.problem = fmt::format(
+      "the last recovery is void, because it did not know of the quorum to which {} belongs",
+      voter);
+  if (has_granted) {
+    plan.problem += fmt::format(
+        ", but the recovered cluster has since granted tokens up to {}, so this node is stopped; "
+        "either stop and wipe the machines of the recovered cluster, which then rejoin that "
+        "quorum, "
+        "or stop the machines of that quorum for good",
+        token);
+  }
+  return plan;
 }
 
 StartupPlan PlanStep(const LocalFacts& local, const Observation& seen) {
@@ -360,7 +454,13 @@ StartupPlan PlanStep(const LocalFacts& local, const Observation& seen) {
   if (own.phase != Phase::kEmpty && newest != nullptr &&
       newest->membership.cluster.generation > own.cluster.generation &&
       !Planted(Bug::kIgnoresRecovery)) {
-    return PlanLeaving(local, newest->membership);
+    return PlanBesideRecovery(local, seen, newest->membership);
+  }
+  if (const Report* quorum = seen.FindOverlookedQuorum(own); quorum != nullptr) {
+    return PlanVoidRecovery(local, seen, quorum->membership.name);
+  }
+  if (!local.overlooked_voter.empty()) {
+    return PlanVoidRecovery(local, seen, local.overlooked_voter);
   }
   switch (own.phase) {
     case Phase::kFounding:
@@ -388,6 +488,32 @@ StartupPlan PlanStartup(const LocalFacts& local, const Observation& seen) {
                                 plan.step != Step::kReset),
            "data is moved only while etcd is stopped");
   return plan;
+}
+
+std::string AdviseRecovery(const LocalFacts& local, const Observation& seen) {
+  const bool had_state = local.has_node_data || local.is_membership_lost ||
+                         std::ranges::any_of(seen.contacts, ShowsEarlierState);
+  if (!had_state || IsQuorumReported(seen)) {
+    return {};
+  }
+  return "; if most machines have lost their disks, run `holdfast recover` on one that still has "
+         "its data, or `holdfast restore`";
+}
+
+Machines ChooseViewSources(const LocalFacts& local, const Observation& seen) {
+  Machines sources;
+  if (local.membership.phase == Phase::kVoter && local.member.has_value()) {
+    sources.push_back(local.self);
+  }
+  const Report* newest = seen.NewestCluster();
+  for (const Contact& contact : seen.contacts) {
+    if (newest != nullptr && contact.report.has_value() && contact.report->has_quorum &&
+        contact.machine != local.self &&
+        contact.report->membership.cluster == newest->membership.cluster) {
+      sources.push_back(contact.machine);
+    }
+  }
+  return sources;
 }
 
 Machines ChooseNodeMachines(const LocalFacts& local, const Observation& seen) {

@@ -7,9 +7,12 @@
 #include <optional>
 #include <string>
 
+#include "common/base/time.h"
 #include "service/cluster/observation.h"
 
 namespace holdfast::cluster {
+
+inline constexpr Duration kPermitLife = Seconds(5);
 
 struct LocalFacts {
   Machine self;
@@ -34,6 +37,11 @@ struct LocalFacts {
   bool is_renamed = false;   // The membership was stored under a name that is no longer configured.
   bool is_starting = false;  // The supervisor has only just started, and has not run etcd yet.
   bool was_clone = false;    // This is `is_clone` of the previous plan.
+  // The voters of this machine's cluster, if that has recently had a quorum. QuorumMemory sets this
+  // field and the next.
+  Machines recent_voters;
+  // The name of a machine whose quorum has recently made this cluster's recovery void.
+  std::string overlooked_voter;
 };
 
 // The caller must first stop the processes that may not run, and then take the step.
@@ -63,6 +71,14 @@ struct StartupPlan {
 
 // The view of `seen` must have been read after `local.membership` was stored.
 StartupPlan PlanStartup(const LocalFacts& local, const Observation& seen);
+
+// Returns a clause that advises `holdfast recover` or `holdfast restore`, and begins with a
+// semicolon. It is empty while any machine reports a quorum, and if nothing shows that a cluster
+// has ever had state.
+std::string AdviseRecovery(const LocalFacts& local, const Observation& seen);
+
+// Returns the machines from whose members this round's view may be read, in the order to try them.
+Machines ChooseViewSources(const LocalFacts& local, const Observation& seen);
 
 // Returns the list of machines with which to start the node, which takes its etcd endpoints from
 // it.

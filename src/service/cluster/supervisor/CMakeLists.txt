@@ -6,9 +6,8 @@ holdfast_grpc_stubs(supervisor_stubs OF supervisor_proto SERVICES holdfast/clust
 holdfast_module(supervisor
   SOURCES blocked_streams.cc channels.cc control_client.cc control_server.cc data_directory.cc
           etcd_admin.cc files.cc messages.cc preflight.cc reconciler.cc recovery.cc send_buffers.cc supervisor.cc
-          machine_settings.cc renewals.cc survey.cc wal_tail.cc
+          invitation.cc machine_settings.cc renewals.cc wal_tail.cc
   DEPS auth base membership etcd grpc net peers process replication server storage supervisor_stubs tls
   LIBS absl::strings fmt::fmt gRPC::grpc++
-  TESTS blocked_streams_test.cc data_directory_test.cc renewals_test.cc send_buffers_test.cc survey_test.cc
-        wal_tail_test.cc)
+  TESTS blocked_streams_test.cc data_directory_test.cc renewals_test.cc send_buffers_test.cc wal_tail_test.cc)
 target_compile_definitions(holdfast_supervisor PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

@@ -1,10 +1,12 @@
 #include "service/cluster/supervisor/control_client.h"
 
+#include <future>
+#include <vector>
+
 #include "common/base/clock.h"
 #include "common/base/status_macros.h"
 #include "holdfast/cluster/supervisor.pb.h"
 #include "service/cluster/supervisor/messages.h"
-#include "service/cluster/supervisor/survey.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -15,10 +17,14 @@ constexpr Duration kRequestTimeout = Seconds(8);
 }  // namespace
 
 Contact ControlClient::RequestReport(const Machine& machine, Duration timeout) {
+  wire::ReportRequest request;
+  if (!caller_.name.empty()) {
+    request.set_caller(FormatMachines({caller_}));
+  }
   wire::Report message;
-  const Status called = channels_.Call(machine.Address(Port::kSupervisor),
-                                       "/holdfast.cluster.wire.Supervisor/GetReport", wire::Empty(),
-                                       message, timeout);
+  const Status called =
+      channels_.Call(machine.Address(Port::kSupervisor),
+                     "/holdfast.cluster.wire.Supervisor/GetReport", request, message, timeout);
   if (!called.ok()) {
     return {machine, std::nullopt, called.error().message};
   }
@@ -26,17 +32,27 @@ Contact ControlClient::RequestReport(const Machine& machine, Duration timeout) {
   if (!report.ok()) {
     return {machine, std::nullopt, report.error().message};
   }
-  if (report->membership.name != machine.name) {
-    return {machine, std::nullopt,
-            machine.host + " runs as " + report->membership.name +
-                "; check which folder was copied there"};
-  }
   return {machine, *report, {}, report->time - WallNow()};
 }
 
-Observation ControlClient::Survey(const Machines& machines, Duration timeout) {
-  return SurveyMachines(machines,
-                        [&](const Machine& machine) { return RequestReport(machine, timeout); });
+ReportRequester ControlClient::CreateRequester(Duration timeout) {
+  return [this, timeout](const Machines& machines) {
+    std::vector<std::future<Contact>> pending;
+    for (const Machine& machine : machines) {
+      pending.push_back(
+          std::async(std::launch::async, &ControlClient::RequestReport, this, machine, timeout));
+    }
+    std::vector<Contact> contacts;
+    for (std::future<Contact>& contact : pending) {
+      contacts.push_back(contact.get());
+    }
+    return contacts;
+  };
+}
+
+Observation ControlClient::Survey(const Machines& machines, Duration timeout,
+                                  const std::string& region) {
+  return SurveyMachines(machines, CreateRequester(timeout), region);
 }
 
 Status ControlClient::Send(const Machine& machine, const char* method,
@@ -46,23 +62,45 @@ Status ControlClient::Send(const Machine& machine, const char* method,
                         kRequestTimeout);
 }
 
-Status ControlClient::GrantPermit(const Machine& machine, const std::string& volumes) {
+Status ControlClient::GrantPermit(const Machine& machine, const std::string& volumes,
+                                  const std::string& token_memory) {
   wire::PermitRequest request;
   request.set_volumes(volumes);
+  request.set_token_memory(token_memory);
   return Send(machine, "/holdfast.cluster.wire.Supervisor/GrantPermit", request);
 }
 
+Result<StoredRecord> ControlClient::GetRecord(const Machine& through) {
+  wire::StoredRecord response;
+  HF_RETURN_IF_ERROR(channels_.Call(through.Address(Port::kSupervisor),
+                                    "/holdfast.cluster.wire.Supervisor/GetRecord", wire::Empty(),
+                                    response, kRequestTimeout));
+  return ReadStoredRecord(response);
+}
+
+Status ControlClient::StoreRecord(const Machine& through, const std::string& holder,
+                                  const std::string& text, std::int64_t revision) {
+  wire::StoredRecord request;
+  request.set_holder(holder);
+  request.set_text(text);
+  request.set_revision(revision);
+  return Send(through, "/holdfast.cluster.wire.Supervisor/StoreRecord", request);
+}
+
 Status ControlClient::StoreMachines(const Machine& through, const Machines& machines,
-                                    std::int64_t revision) {
+                                    std::int64_t revision, const std::string& holder) {
   wire::StoreMachinesRequest request;
   request.set_machines(FormatMachines(machines));
   request.set_revision(revision);
+  request.set_holder(holder);
   return Send(through, "/holdfast.cluster.wire.Supervisor/StoreMachines", request);
 }
 
-Status ControlClient::RemoveMember(const Machine& through, std::uint64_t member_id) {
+Status ControlClient::RemoveMember(const Machine& through, std::uint64_t member_id,
+                                   const std::string& holder) {
   wire::RemoveMemberRequest request;
   request.set_member_id(member_id);
+  request.set_holder(holder);
   return Send(through, "/holdfast.cluster.wire.Supervisor/RemoveMember", request);
 }
 
@@ -71,8 +109,8 @@ Result<MachineCertificates> ControlClient::GetCertificates(const Machine& machin
   HF_RETURN_IF_ERROR(channels_.Call(machine.Address(Port::kSupervisor),
                                     "/holdfast.cluster.wire.Supervisor/GetCertificates",
                                     wire::Empty(), response, kRequestTimeout));
-  return MachineCertificates{response.node(), response.api(), response.issuer(), 0,
-                             response.node_ca()};
+  return MachineCertificates{response.node(),    response.api(),   response.issuer(), 0,
+                             response.node_ca(), response.api_ca()};
 }
 
 Status ControlClient::InstallCertificates(const Machine& machine,
@@ -104,10 +142,18 @@ Result<std::string> ControlClient::GetTokenMemory(const Machine& machine) {
   return response.text();
 }
 
-Status ControlClient::ReplaceCredentials(const Machine& machine, const CredentialTexts& files) {
+Status ControlClient::ReplaceCredentials(const Machine& machine, const CredentialTexts& files,
+                                         const std::string& holder) {
   wire::Credentials request;
   request.mutable_files()->insert(files.begin(), files.end());
+  request.set_holder(holder);
   return Send(machine, "/holdfast.cluster.wire.Supervisor/ReplaceCredentials", request);
+}
+
+Status ControlClient::ReplaceAdminToken(const Machine& machine, const std::string& token_line) {
+  wire::AdminToken request;
+  request.set_line(token_line);
+  return Send(machine, "/holdfast.cluster.wire.Supervisor/ReplaceAdminToken", request);
 }
 
 }  // namespace holdfast::cluster

@@ -5,9 +5,11 @@
 #include <mutex>
 #include <utility>
 
+#include <fmt/core.h>
 #include <grpcpp/grpcpp.h>
 #include <unistd.h>
 
+#include "common/auth/token_hash.h"
 #include "common/auth/token_memory.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
@@ -19,8 +21,10 @@
 #include "common/tls/tls_context.h"
 #include "holdfast/cluster/supervisor.grpc.pb.h"
 #include "service/cluster/supervisor/blocked_streams.h"
+#include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/etcd_admin.h"
 #include "service/cluster/supervisor/files.h"
+#include "service/cluster/supervisor/invitation.h"
 #include "service/cluster/supervisor/machine_settings.h"
 #include "service/cluster/supervisor/messages.h"
 #include "service/cluster/supervisor/preflight.h"
@@ -75,10 +79,50 @@ Status CheckReplacement(const std::string& path, const std::string& key_path,
   return CheckValidity("the new " + path, certificate);
 }
 
+// A machine that has belonged to a cluster ignores a permit, and its node may be writing the file.
+Status TakeOverRevocations(const DataDirectory& directory, const std::string& token_memory) {
+  if (token_memory.empty()) {
+    return {};
+  }
+  const Result<auth::TokenMemory> memory = auth::TokenMemory::Parse(token_memory);
+  if (!memory.ok()) {
+    return InvalidArgument("", "", "cannot read the revoked tokens: " + memory.error().message);
+  }
+  HF_ASSIGN_OR_RETURN(const std::optional<Membership> membership, directory.ReadMembership());
+  HF_ASSIGN_OR_RETURN(const DataDirectory::Contents contents, directory.ReadContents());
+  if (membership.has_value() || contents.has_node_data) {
+    return {};
+  }
+  return directory.RevokeFileTokens(memory->ListRevoked());
+}
+
+// The configuration is read again, because a reload may have changed the identities.
+Status StoreAdminToken(const std::string& config_path, const std::string& line) {
+  if (auth::LineOfHash(auth::HashOfLine(line)) != line) {
+    return InvalidArgument("", "", "the new token must have the form sha256:HEX");
+  }
+  HF_ASSIGN_OR_RETURN(const server::Config config, server::ReadConfig(config_path, {}));
+  const auto admin = std::ranges::find(config.identities, "admin", &api::Identity::name);
+  if (admin == config.identities.end()) {
+    return InvalidArgument("", "", config_path + " has no identity with the name admin");
+  }
+  if (admin->token_file.size() != 1) {
+    return InvalidArgument(
+        "", "",
+        fmt::format("the identity admin in {} must have exactly one token_file, but has {}",
+                    config_path, admin->token_file.size()));
+  }
+  return StoreFile(admin->token_file.front(), line + "\n");
+}
+
 class GrpcControlServer final : public ControlServer, public wire::Supervisor::Service {
  public:
   GrpcControlServer(const MachineSetup& setup, SharedState& shared, tls::PemData pems)
-      : setup_(setup), shared_(shared), channels_(setup.node_files()), keys_(std::move(pems)) {}
+      : setup_(setup),
+        shared_(shared),
+        channels_(setup.node_files(), {}, setup.config.cluster_round_trip > Duration::zero()),
+        pems_(std::move(pems)),
+        keys_(pems_) {}
   ~GrpcControlServer() override {
     listener_.Stop();
     if (server_ != nullptr) {
@@ -126,24 +170,79 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     }
   }
 
-  grpc::Status GetReport(ServerContext* /*context*/, const wire::Empty* /*request*/,
+  void TrustInvitations() override {
+    std::vector<std::string> valid;
+    for (const std::string& text : shared_.invitations()) {
+      if (const Result<std::string> parsed = ParseInvitation(text, WallNow()); parsed.ok()) {
+        valid.push_back(*parsed);
+      }
+    }
+    const std::lock_guard lock(install_mutex_);
+    if (valid == invitations_) {
+      return;
+    }
+    log::Warning("the invitations that this supervisor trusts have changed count={}", valid.size());
+    invitations_ = std::move(valid);
+    UpdateListener();
+    const std::lock_guard report_lock(report_mutex_);
+    accepted_invitations_.clear();
+    for (const std::string& invitation : invitations_) {
+      accepted_invitations_.push_back(tls::IssuerOf(invitation));
+    }
+  }
+
+  grpc::Status GetReport(ServerContext* /*context*/, const wire::ReportRequest* request,
                          wire::Report* response) override {
+    if (const Result<Machines> caller = ParseMachines(request->caller(), "caller"); caller.ok()) {
+      shared_.AddCaller(caller->front(), BootNow());
+    }
     Report report = shared_.report(BootNow());
     report.time = WallNow();
+    report.invitation = ReadInvitation(setup_.config);
     // The rest is from the last round, but a buffer can fill in less time than that.
     const std::lock_guard lock(report_mutex_);
     const int port = setup_.self().port + static_cast<int>(Port::kEtcdPeers);
     report.has_blocked_stream = streams_.Update(FindFullSendBuffers(port), BootNow());
     report.needs_restart = ReadTrust() != trust_at_start_;
     report.warnings = warnings_;
+    report.accepted_invitations = accepted_invitations_;
     WriteReport(report, *response);
     return grpc::Status::OK;
   }
 
   grpc::Status GrantPermit(ServerContext* /*context*/, const wire::PermitRequest* request,
                            wire::Empty* /*response*/) override {
-    shared_.GrantPermit(request->volumes(), BootNow());
+    const std::lock_guard lock(install_mutex_);
+    const Status taken =
+        TakeOverRevocations(DataDirectory(setup_.config.data_dir), request->token_memory());
+    if (taken.ok()) {
+      shared_.GrantPermit(request->volumes(), BootNow());
+    }
+    return ToGrpc(taken);
+  }
+
+  grpc::Status GetRecord(ServerContext* /*context*/, const wire::Empty* /*request*/,
+                         wire::StoredRecord* response) override {
+    Result<StoredRecord> record = OwnMember().ReadRecord();
+    if (!record.ok()) {
+      return ToGrpc(record.error());
+    }
+    Result<View> view = OwnMember().ReadView(setup_.config.etcd_prefix);
+    if (!view.ok()) {
+      return ToGrpc(view.error());
+    }
+    record->view = std::move(*view);
+    WriteStoredRecord(*record, *response);
     return grpc::Status::OK;
+  }
+
+  grpc::Status StoreRecord(ServerContext* /*context*/, const wire::StoredRecord* request,
+                           wire::Empty* /*response*/) override {
+    if (request->holder().size() > StoredRecord::kHolderBytesMax ||
+        request->text().size() > StoredRecord::kTextBytesMax) {
+      return ToGrpc(InvalidArgument("", "", "the record or the name of its holder is too long"));
+    }
+    return ToGrpc(OwnMember().StoreRecord(request->holder(), request->text(), request->revision()));
   }
 
   grpc::Status StoreMachines(ServerContext* /*context*/, const wire::StoreMachinesRequest* request,
@@ -154,6 +253,9 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
                           "this cluster follows cluster.nodes, so change that setting, or "
                           "cluster.replicas of the Helm chart"));
     }
+    if (const Status held = CheckHolder(request->holder()); !held.ok()) {
+      return ToGrpc(held);
+    }
     const Result<Machines> machines = ParseMachines(request->machines(), "machines");
     return ToGrpc(machines.ok() ? OwnMember().StoreMachines(*machines, request->revision())
                                 : machines.error());
@@ -161,6 +263,9 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
 
   grpc::Status RemoveMember(ServerContext* /*context*/, const wire::RemoveMemberRequest* request,
                             wire::Empty* /*response*/) override {
+    if (const Status held = CheckHolder(request->holder()); !held.ok()) {
+      return ToGrpc(held);
+    }
     log::Info("removing a member at the request of an administrator member={:x}",
               request->member_id());
     return ToGrpc(OwnMember().RemoveMember(request->member_id()));
@@ -178,6 +283,7 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     response->set_api(read(config.tls_cert));
     response->set_issuer(server::RenewsItself(config) ? read(server::ApiIssuerPath(config)) : "");
     response->set_node_ca(read(config.node_ca));
+    response->set_api_ca(read(Path(config.tls_cert).replace_filename("api-ca.pem")));
     return grpc::Status::OK;
   }
 
@@ -214,11 +320,40 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
 
   grpc::Status ReplaceCredentials(ServerContext* context, const wire::Credentials* request,
                                   wire::Empty* /*response*/) override {
-    const CredentialTexts files(request->files().begin(), request->files().end());
-    return IsAdministrator(*context) ? ToGrpc(ReplaceFiles(files)) : NotAdministrator();
+    if (!IsAdministrator(*context)) {
+      return NotAdministrator();
+    }
+    if (const Status held = CheckHolder(request->holder()); !held.ok()) {
+      return ToGrpc(held);
+    }
+    return ToGrpc(ReplaceFiles({request->files().begin(), request->files().end()}));
+  }
+
+  grpc::Status ReplaceAdminToken(ServerContext* context, const wire::AdminToken* request,
+                                 wire::Empty* /*response*/) override {
+    if (!IsAdministrator(*context)) {
+      return NotAdministrator();
+    }
+    const std::lock_guard lock(install_mutex_);
+    const Status stored = StoreAdminToken(setup_.config_path, request->line());
+    if (stored.ok()) {
+      log::Warning("the token of the identity admin was replaced");
+      kill(getpid(), SIGHUP);
+    }
+    return ToGrpc(stored);
   }
 
  private:
+  // A command that was paused must not continue a change that another one has taken over.
+  Status CheckHolder(const std::string& holder) {
+    if (holder.empty()) {
+      return {};
+    }
+    HF_ASSIGN_OR_RETURN(const StoredRecord record, OwnMember().ReadRecord());
+    return record.holder == holder ? Status()
+                                   : BusyError("another command has taken over the change");
+  }
+
   Status ReplaceFiles(const CredentialTexts& files) {
     const server::Config& config = setup_.config;
     const std::lock_guard lock(install_mutex_);
@@ -236,6 +371,10 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
       return InvalidArgument("", "", "each certificate needs its key, in a file of its own");
     }
     HF_RETURN_IF_ERROR(StoreCredentials(config, files));
+    if (files.contains("node.key")) {
+      // The invited administrator has a certificate of the new CA by now.
+      HF_RETURN_IF_ERROR(RemoveInvitation(config));
+    }
     if (!is_restarting_) {
       is_restarting_ = ReadTrust() != trust_at_start_;
       log::Info("the credentials were replaced restart={}", is_restarting_);
@@ -287,16 +426,27 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
   }
 
   Status ReloadTls() {
-    HF_ASSIGN_OR_RETURN(tls::PemData pems, tls::ReadTlsFiles(setup_.node_files(), "node", "ca"));
-    keys_.Replace(std::move(pems));
+    HF_ASSIGN_OR_RETURN(pems_, tls::ReadTlsFiles(setup_.node_files(), "node", "ca"));
+    UpdateListener();
     return {};
+  }
+
+  // The invitations are in no file, so neither etcd nor the node trusts them.
+  void UpdateListener() {
+    tls::PemData pems = pems_;
+    for (const std::string& invitation : invitations_) {
+      pems.ca += "\n" + invitation;
+    }
+    keys_.Replace(std::move(pems));
   }
 
   const MachineSetup& setup_;
   SharedState& shared_;
   Channels channels_;
+  tls::PemData pems_;  // The contents of the files when they were last usable.
   tls::ReloadableCertificate keys_;
   std::mutex install_mutex_;
+  std::vector<std::string> invitations_;
   bool keeps_renewals_ = true;
   bool renews_api_ = true;
   bool is_restarting_ = false;
@@ -305,6 +455,7 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
   server::MachineMonitor monitor_{setup_.config, clock_};
   std::mutex report_mutex_;
   std::vector<std::string> warnings_;
+  std::vector<std::string> accepted_invitations_;
   BlockedStreamDetector streams_;
   std::unique_ptr<grpc::Server> server_;
   net::GrpcListener listener_{{.name = "supervisor", .max_connections = 512}};

@@ -24,6 +24,8 @@ class ControlServer {
   virtual void Refresh() = 0;
   // Runs KeepRenewals while no certificate is being installed, and logs a failure once.
   virtual void RestoreRenewals() = 0;
+  // Makes the listener trust exactly the invitations that the reconciler has chosen.
+  virtual void TrustInvitations() = 0;
 };
 
 }  // namespace holdfast::cluster

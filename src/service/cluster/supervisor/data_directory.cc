@@ -9,6 +9,7 @@
 #include <fmt/core.h>
 #include <sys/file.h>
 
+#include "common/auth/token_memory.h"
 #include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/status_macros.h"
@@ -117,6 +118,17 @@ Result<std::string> DataDirectory::KeepVolumeId(bool is_empty) const {
 std::uint64_t DataDirectory::ReadLastToken() const {
   storage::PosixFileSystem files;
   return engine::ReadLogMemory(files, path_).token;
+}
+
+Status DataDirectory::RevokeFileTokens(const std::vector<auth::TokenHash>& tokens) const {
+  if (tokens.empty()) {
+    return {};
+  }
+  const Path path = path_ / auth::TokenMemory::kFileName;
+  Result<auth::TokenMemory> stored = auth::TokenMemory::Parse(ReadOrEmpty(path));
+  auth::TokenMemory memory = stored.ok() ? std::move(*stored) : auth::TokenMemory();
+  memory.Revoke(tokens);
+  return StoreFile(path, memory.Format());
 }
 
 Status DataDirectory::RemovePartialDatabases() const {

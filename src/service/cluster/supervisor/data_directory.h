@@ -6,7 +6,9 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "common/base/access.h"
 #include "common/base/file_descriptor.h"
 #include "holdfast/result.h"
 #include "service/cluster/observation.h"
@@ -50,6 +52,8 @@ class DataDirectory {
   // disk, it deletes the ID and returns an empty string.
   Result<std::string> KeepVolumeId(bool is_empty) const;
   std::uint64_t ReadLastToken() const;
+  // Adds these to the revoked tokens in the node's file `tokens`. The node must not be running.
+  Status RevokeFileTokens(const std::vector<auth::TokenHash>& tokens) const;
   // Deletes what etcd was receiving from its leader when it was killed, which it never does itself.
   Status RemovePartialDatabases() const;
   // Copies the node's files, without etcd's, into the folder `target`.

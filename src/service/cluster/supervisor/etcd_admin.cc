@@ -149,6 +149,31 @@ Status EtcdAdmin::DeleteNodeRecord(const std::string& prefix, const std::string&
   return {};
 }
 
+Result<StoredRecord> EtcdAdmin::ReadRecord() {
+  store::Txn txn;
+  txn.then = {store::Get{kRecordKey, {}}, store::Get{kHolderKey, {}}};
+  HF_ASSIGN_OR_RETURN(const store::TxnResult keys, Transact(txn, kReadTimeout));
+  StoredRecord record;
+  if (const store::KeyValue* text = store::FirstOf(keys, 0); text != nullptr) {
+    record.text = text->value;
+    record.revision = text->mod_revision;
+  }
+  if (const store::KeyValue* holder = store::FirstOf(keys, 1); holder != nullptr) {
+    record.holder = holder->value;
+  }
+  return record;
+}
+
+Status EtcdAdmin::StoreRecord(const std::string& holder, const std::string& text,
+                              std::int64_t revision) {
+  store::Txn txn;
+  txn.guards = {{kRecordKey, store::Guard::Of::kModified, revision}};
+  txn.then = {store::Put{kRecordKey, text}, store::Put{kHolderKey, holder}};
+  HF_ASSIGN_OR_RETURN(const store::TxnResult result, Transact(txn, kChangeTimeout));
+  return result.succeeded ? Status()
+                          : BusyError("another command has just changed the record; retry");
+}
+
 Status EtcdAdmin::Compact(std::int64_t revision) {
   pb::CompactionRequest request;
   request.set_revision(revision);

@@ -37,6 +37,11 @@ class EtcdAdmin {
   Status StoreMachines(const Machines& machines, std::int64_t revision);
   Status DeleteNodeRecord(const std::string& prefix, const std::string& node);
 
+  // The view of the result is empty.
+  Result<StoredRecord> ReadRecord();
+  // Fails unless the stored record still has this revision, which is 0 if there is none.
+  Status StoreRecord(const std::string& holder, const std::string& text, std::int64_t revision);
+
   Status Compact(std::int64_t revision);
   // Defragments the member at the address, which serves nothing meanwhile.
   Status Defragment();

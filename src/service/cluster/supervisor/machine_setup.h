@@ -5,11 +5,14 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/time.h"
 #include "common/tls/tls_files.h"
+#include "service/cluster/discovery.h"
 #include "service/cluster/etcd_command.h"
 #include "service/cluster/observation.h"
+#include "service/cluster/startup.h"
 #include "service/server/config.h"
 
 namespace holdfast::cluster {
@@ -36,7 +39,6 @@ class SharedState {
  public:
   // An older report comes from a reconciler that is stuck, so it no longer claims a quorum.
   static constexpr Duration kReportLife = Seconds(10);
-  static constexpr Duration kPermitLife = Seconds(5);
 
   void Publish(Report report, BootTime now) {
     const std::lock_guard lock(mutex_);
@@ -48,6 +50,7 @@ class SharedState {
     const std::lock_guard lock(mutex_);
     Report copy = report_;
     copy.stopping = stopping_;
+    copy.callers = callers_.List(now);
     if (now - published_at_ > kReportLife) {
       WithdrawClaims(copy);
     }
@@ -57,6 +60,22 @@ class SharedState {
   void SetStopping(Stopping stopping) {
     const std::lock_guard lock(mutex_);
     stopping_ = stopping;
+  }
+
+  void AddCaller(const Machine& caller, BootTime now) {
+    const std::lock_guard lock(mutex_);
+    callers_.Add(caller, now);
+  }
+
+  // The reconciler chooses the invitations, and the control server trusts them.
+  void SetInvitations(std::vector<std::string> invitations) {
+    const std::lock_guard lock(mutex_);
+    invitations_ = std::move(invitations);
+  }
+
+  std::vector<std::string> invitations() const {
+    const std::lock_guard lock(mutex_);
+    return invitations_;
   }
 
   void GrantPermit(std::string volumes, BootTime now) {
@@ -83,6 +102,8 @@ class SharedState {
   Report report_;
   BootTime published_at_{};
   Stopping stopping_ = Stopping::kNo;
+  RecentCallers callers_;
+  std::vector<std::string> invitations_;
   std::optional<BootTime> permit_granted_at_;
   std::string permit_volumes_;
 };

@@ -27,6 +27,22 @@ Machines MachinesOf(const std::string& text) {
   return machines.ok() ? *machines : Machines();
 }
 
+// Unlike a cluster's list, these machines may be many, and may share a name or an address.
+void WriteEachMachine(const Machines& machines,
+                      google::protobuf::RepeatedPtrField<std::string>& texts) {
+  for (const Machine& machine : machines) {
+    texts.Add(FormatMachines({machine}));
+  }
+}
+
+Machines ReadEachMachine(const google::protobuf::RepeatedPtrField<std::string>& texts) {
+  Machines machines;
+  for (const std::string& text : texts) {
+    AddMissing(MachinesOf(text), machines);
+  }
+  return machines;
+}
+
 // Without it, one wrong digit in the generation would make all other machines set their data aside.
 std::uint32_t ChecksumOf(const wire::Membership& message) {
   return Crc32c(fmt::format("{} {} {} {} {} {} {} {}", message.format(), message.name(),
@@ -44,6 +60,7 @@ void WriteMembership(const Membership& membership, wire::Membership& message) {
   message.set_member_id(membership.member_id);
   message.set_machines(FormatMachines(membership.machines));
   message.set_checksum(ChecksumOf(message));
+  WriteEachMachine(membership.asked, *message.mutable_asked());
 }
 
 Result<Membership> ReadMembership(const wire::Membership& message) {
@@ -58,7 +75,8 @@ Result<Membership> ReadMembership(const wire::Membership& message) {
                         static_cast<Phase>(message.phase()),
                         {message.etcd_id(), message.generation(), message.token_floor()},
                         message.member_id(),
-                        MachinesOf(message.machines())};
+                        MachinesOf(message.machines()),
+                        ReadEachMachine(message.asked())};
   if (message.format() == 0 || membership.name.empty() || membership.machines.empty()) {
     return CorruptError("it lacks its format, the machine's name or the list of machines");
   }
@@ -139,6 +157,11 @@ void WriteReport(const Report& report, wire::Report& message) {
   message.set_has_backups(report.has_backups);
   message.set_stopping(static_cast<std::uint32_t>(report.stopping));
   message.mutable_warnings()->Assign(report.warnings.begin(), report.warnings.end());
+  message.set_region(report.region);
+  WriteEachMachine(report.callers, *message.mutable_callers());
+  message.set_invitation(report.invitation);
+  message.mutable_accepted_invitations()->Assign(report.accepted_invitations.begin(),
+                                                 report.accepted_invitations.end());
 }
 
 Result<Report> ReadReport(const wire::Report& message) {
@@ -182,7 +205,23 @@ Result<Report> ReadReport(const wire::Report& message) {
   report.stopping = static_cast<Stopping>(
       std::min(message.stopping(), static_cast<std::uint32_t>(Stopping::kLeaving)));
   report.warnings.assign(message.warnings().begin(), message.warnings().end());
+  report.region = message.region();
+  report.callers = ReadEachMachine(message.callers());
+  report.invitation = message.invitation();
+  report.accepted_invitations.assign(message.accepted_invitations().begin(),
+                                     message.accepted_invitations().end());
   return report;
+}
+
+void WriteStoredRecord(const StoredRecord& record, wire::StoredRecord& message) {
+  message.set_holder(record.holder);
+  message.set_text(record.text);
+  message.set_revision(record.revision);
+  WriteView(record.view, *message.mutable_view());
+}
+
+StoredRecord ReadStoredRecord(const wire::StoredRecord& message) {
+  return {message.holder(), message.text(), message.revision(), ReadView(message.view())};
 }
 
 std::string MembershipToJson(const Membership& membership) {

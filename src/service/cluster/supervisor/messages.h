@@ -10,10 +10,14 @@ namespace holdfast::cluster {
 
 namespace wire {
 class Report;
-}
+class StoredRecord;
+}  // namespace wire
 
 void WriteReport(const Report& report, wire::Report& message);
 Result<Report> ReadReport(const wire::Report& message);
+
+void WriteStoredRecord(const StoredRecord& record, wire::StoredRecord& message);
+StoredRecord ReadStoredRecord(const wire::StoredRecord& message);
 
 std::string MembershipToJson(const Membership& membership);
 // Fails with kCorrupt, or with kUnsupported for the format of a later release.

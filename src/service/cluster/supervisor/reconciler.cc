@@ -16,6 +16,8 @@
 #include "common/process/heartbeat.h"
 #include "common/storage/posix_file_system.h"
 #include "common/tls/certificates.h"
+#include "service/cluster/discovery.h"
+#include "service/cluster/invitations.h"
 #include "service/cluster/supervisor/preflight.h"
 #include "service/replication/saved_state.h"
 #include "service/server/backup_folder.h"
@@ -116,6 +118,7 @@ Report InitialReport(const MachineSetup& setup) {
   report.instance = instance;
   report.version = fmt::format("{} ({})", HOLDFAST_VERSION, BuildCommit());
   report.configured = setup.configured;
+  report.region = setup.config.global_follow_voters ? setup.config.global_region : "";
   return report;
 }
 
@@ -165,6 +168,8 @@ bool Reconciler::RunRound() {
   if (stop_.stop_requested()) {
     return true;  // The calls were cancelled, so the observation says nothing about the others.
   }
+  shared_.SetInvitations(ChooseInvitations(local->membership.cluster, seen));
+  quorums_.Update(seen, BootNow(), *local);
   StartupPlan plan = PlanStartup(*local, seen);
   is_clone_ = plan.is_clone;
   if (const Status inherited = plan.run_node ? InheritRevocations(*local, seen) : Status();
@@ -190,13 +195,11 @@ bool Reconciler::RunRound() {
     done = TakeMaintenanceStep(step, *seen.view);
   }
 
-  const auto with_remedy = [&](const std::string& damage) {
-    return damage.empty()
-               ? ""
-               : damage + "; to repair damaged data, " +
-                     (seen.view.has_value()
-                          ? ReplaceAdvice(local->self.name)
-                          : "start the other machines, or run `holdfast recover` if they are lost");
+  const std::string remedy = seen.view.has_value()
+                                 ? ReplaceAdvice(local->self.name)
+                                 : "start the other machines" + AdviseRecovery(*local, seen);
+  const auto with_remedy = [&remedy](const std::string& damage) {
+    return damage.empty() ? "" : damage + "; to repair damaged data, " + remedy;
   };
   std::string problem = plan.problem;
   for (const std::string& failure : {join_failure_, with_remedy(local->damage),
@@ -249,46 +252,19 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
   return local;
 }
 
-Machines Reconciler::ChooseMachinesToAsk(const LocalFacts& local) {
-  Machines known = local.membership.machines;
-  known.push_back(local.self);
-  Machines others = configured_;
-  std::erase_if(others, [&](const Machine& machine) { return IsListed(known, machine); });
-  if (local.membership.phase != Phase::kVoter) {
-    known.insert(known.end(), others.begin(), others.end());
-  } else if (!own_member_serves_) {
-    // The cluster may have been recovered at new addresses. But the configuration may also be old,
-    // and name a machine that has left for another cluster.
-    for (const Contact& contact : ControlClient(channels_).Survey(others).contacts) {
-      if (contact.report.has_value() && IsListed(contact.report->membership.machines, local.self)) {
-        known.push_back(contact.machine);
-      }
-    }
-  }
-  return known;
-}
-
 Observation Reconciler::Observe(LocalFacts& local) {
   const Membership& own = local.membership;
-  Observation seen = ControlClient(channels_).Survey(ChooseMachinesToAsk(local));
+  ControlClient client(channels_, local.self);
+  const KnownMachines known{local.self, own, configured_, shared_.report(BootNow()).callers,
+                            own_member_serves_};
+  Observation seen = client.Survey(ChooseMachinesToAsk(known, client.CreateRequester()));
   if (member_.state().is_running) {
     if (const Result<MemberStatus> status = MemberAt(local.self).ReadStatus(); status.ok()) {
       local.member = *status;
     }
   }
-  Machines sources;
-  if (own.phase == Phase::kVoter && local.member.has_value()) {
-    sources.push_back(local.self);
-  }
-  const Report* newest = seen.NewestCluster();
-  for (const Contact& contact : seen.contacts) {
-    if (newest != nullptr && contact.report.has_value() && contact.report->has_quorum &&
-        contact.machine != local.self &&
-        contact.report->membership.cluster == newest->membership.cluster) {
-      sources.push_back(contact.machine);
-    }
-  }
-  seen.view = ReadView(local, sources);  // The views in the reports are too old for a decision.
+  // The views in the reports are too old for a decision.
+  seen.view = ReadView(local, ChooseViewSources(local, seen));
   return seen;
 }
 
@@ -349,9 +325,7 @@ Status Reconciler::TakeStep(const StartupPlan& plan, const Observation& seen) {
       HF_RETURN_IF_ERROR(Record(directory_, plan.record));
       return RemoveAll(directory_.member_path());
     case Step::kSetAside:
-      log::Warning("the cluster was recovered on another machine, so the data here is set aside");
-      HF_RETURN_IF_ERROR(directory_.SetAside(plan.record.cluster.generation));
-      return Record(directory_, plan.record);
+      return SetAside(plan.record);
     case Step::kReset:
       log::Warning("this machine is being replaced, so it starts again without its data");
       HF_RETURN_IF_ERROR(directory_.Reset());
@@ -372,6 +346,18 @@ Status Reconciler::TakeStep(const StartupPlan& plan, const Observation& seen) {
       return done.ok() ? done : done.error().WithContext("the learner cannot vote yet");
   }
   return done;
+}
+
+Status Reconciler::SetAside(const Membership& record) {
+  const std::uint64_t own = stored_.has_value() ? stored_->cluster.generation : 0;
+  if (record.cluster.generation > own) {
+    log::Warning("the cluster was recovered on another machine, so the data here is set aside");
+  } else {
+    log::Warning("the recovery did not know of a quorum, so the recovered data is set aside");
+  }
+  // The folder must be newer than the one with the data from before this machine's own recovery.
+  HF_RETURN_IF_ERROR(directory_.SetAside(std::max(record.cluster.generation, own + 1)));
+  return Record(directory_, record);
 }
 
 Status Reconciler::AddLearner(Membership record, const Observation& seen) {

@@ -9,6 +9,7 @@
 
 #include "common/process/child_process.h"
 #include "service/cluster/maintenance.h"
+#include "service/cluster/quorum_memory.h"
 #include "service/cluster/startup.h"
 #include "service/cluster/supervisor/control_client.h"
 #include "service/cluster/supervisor/data_directory.h"
@@ -43,7 +44,6 @@ class Reconciler {
   // Returns whether nothing is in progress, so that the next round can wait longer.
   bool RunRound();
   Result<LocalFacts> ReadLocalFacts();
-  Machines ChooseMachinesToAsk(const LocalFacts& local);
   // Also fills in the status of this machine's member.
   Observation Observe(LocalFacts& local);
   // Returns the first view without a damaged value, or else the last one that could be read.
@@ -51,6 +51,7 @@ class Reconciler {
   void NoteFailedJoin(const StartupPlan& plan, const LocalFacts& local);
   void StopUnwanted(const StartupPlan& plan);
   Status TakeStep(const StartupPlan& plan, const Observation& seen);
+  Status SetAside(const Membership& record);
   Status AddLearner(Membership record, const Observation& seen);
   Status InheritRevocations(const LocalFacts& local, const Observation& seen);
   void KeepProcesses(const StartupPlan& plan, const LocalFacts& local, const Observation& seen);
@@ -69,6 +70,7 @@ class Reconciler {
   std::stop_source stop_;
   Channels channels_;
   Maintenance maintenance_;
+  QuorumMemory quorums_;
   process::ChildProcess member_;
   process::ChildProcess node_;
 

@@ -10,14 +10,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/auth/token_memory.h"
 #include "common/base/clock.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_file.h"
 #include "common/process/child_process.h"
 #include "common/storage/posix_file_system.h"
-#include "service/cluster/startup.h"
+#include "service/cluster/recovery_plan.h"
 #include "service/cluster/supervisor/control_client.h"
 #include "service/cluster/supervisor/data_directory.h"
 #include "service/cluster/supervisor/etcd_admin.h"
@@ -114,62 +113,19 @@ Result<FileDescriptor> WaitForLock(const DataDirectory& directory, DataDirectory
   }
 }
 
-// What the command is about to do, and what this machine has for it.
-struct Request {
-  bool migrates = false;
-  bool restores = false;
-  DataDirectory::Contents contents;
-};
-
-// Returns why this other machine forbids the command, or an empty string.
-std::string FindObjection(const Request& request, const Contact& contact) {
-  const std::optional<Report>& report = contact.report;
-  // A migration has no floor and no block, so it must be as careful as founding is.
-  if (request.migrates && (!report.has_value() || !report->is_empty)) {
-    return "a migration needs all other machines to run and to be empty, but " +
-           (report.has_value() ? contact.machine.name + " has data" : DescribeContact(contact));
-  }
-  if (report.has_value() && report->has_quorum) {
-    return contact.machine.name +
-           " still belongs to a cluster with a quorum, which a lost machine rejoins by itself; to "
-           "replace that cluster, stop the other machines first";
-  }
-  if (report.has_value() && report->membership.phase == Phase::kVoter && !request.migrates &&
-      !request.restores && !request.contents.has_member_data && !request.contents.has_node_data) {
-    return "this machine has no data, but " + contact.machine.name + " has; run the command there";
-  }
-  return {};
-}
-
-// Returns the highest generation of all earlier recoveries, and the highest floor or token that any
-// machine knows.
-Result<ClusterId> CheckOthers(const MachineSetup& setup, const Membership& own,
-                              const Request& request, const ClusterRecoveryOptions& options) {
+// Asks the other machines, and returns the result of PlanRecovery.
+Result<Membership> CheckOthers(const MachineSetup& setup, const RecoveryRequest& recovery,
+                               const ClusterRecoveryOptions& options) {
   Channels channels(setup.node_files());
-  Machines known = own.machines;
-  known.insert(known.end(), setup.configured.begin(), setup.configured.end());
-  ClusterId highest = own.cluster;
-  for (const Contact& contact : ControlClient(channels).Survey(known, Seconds(3)).contacts) {
-    if (contact.machine == setup.self()) {
-      // A cluster of one machine has no other that could object.
-      if (request.restores && contact.report.has_value() && contact.report->has_quorum &&
-          contact.report->node_is_ready) {
-        return BusyError(
-            "this machine serves a cluster with a quorum, which a restore would replace; to do "
-            "that, stop all machines first");
-      }
-      continue;
+  ControlClient client(channels);
+  const Observation seen = SurveyBeforeRecovery(recovery, client.CreateRequester(Seconds(3)));
+  HF_ASSIGN_OR_RETURN(Membership record, PlanRecovery(recovery, seen, WallNow()));
+  for (const Contact& contact : seen.contacts) {
+    if (contact.report.has_value() && contact.machine != recovery.self) {
+      HF_RETURN_IF_ERROR(CheckSameService(options, contact.report->log_id, contact.machine.name));
     }
-    if (std::string objection = FindObjection(request, contact); !objection.empty()) {
-      return BusyError(std::move(objection));
-    }
-    const Report report = contact.report.value_or(Report());
-    HF_RETURN_IF_ERROR(CheckSameService(options, report.log_id, contact.machine.name));
-    const ClusterId& other = report.membership.cluster;
-    highest.generation = std::max(highest.generation, other.generation);
-    highest.token_floor = std::max({highest.token_floor, other.token_floor, report.last_token});
   }
-  return highest;
+  return record;
 }
 
 // A new log in a directory that the machine does not use would leave the machine free to found one.
@@ -264,7 +220,6 @@ Result<ClusterRecoveryReport> Prepare(const MachineSetup& setup, const DataDirec
       etcd.Start(prepared.member_path(), ToHex(migrates ? options.source->log_id : RandomId())));
   HF_ASSIGN_OR_RETURN(ClusterRecoveryReport report, etcd.BeginLog(options));
   report.entries_dropped += salvaged.entries_dropped;
-  record.phase = Phase::kVoter;
   record.cluster.etcd_id = member.etcd_id;
   record.cluster.token_floor = report.token_floor;
   record.member_id = member.member_id;
@@ -275,14 +230,9 @@ Result<ClusterRecoveryReport> Prepare(const MachineSetup& setup, const DataDirec
 // The machine's folder may be an old copy, with tokens that were deleted later. The other machines
 // take this memory over when they join.
 Status KeepFileRevocations(const DataDirectory& directory, const ClusterRecoveryReport& report) {
-  if (!report.decision.has_value() || report.decision->known.revoked_file_tokens.empty()) {
-    return {};
-  }
-  const Path path = directory.path() / auth::TokenMemory::kFileName;
-  Result<auth::TokenMemory> stored = auth::TokenMemory::Parse(ReadOrEmpty(path));
-  auth::TokenMemory memory = stored.ok() ? std::move(*stored) : auth::TokenMemory();
-  memory.Revoke(report.decision->known.revoked_file_tokens);
-  return WritePrivateFile(path, memory.Format());
+  return report.decision.has_value()
+             ? directory.RevokeFileTokens(report.decision->known.revoked_file_tokens)
+             : Status();
 }
 
 // The caller holds the data lock.
@@ -330,21 +280,19 @@ Result<ClusterRecoveryReport> RecoverMachine(server::Config config,
   if (migrates && (!read.ok() || stored.has_value() || contents.has_node_data)) {
     return RepeatMigration(directory, *options.source);
   }
-  Membership record = stored.value_or(Membership{config.node_name, {}, {}, 0, setup.configured});
-  record.name = config.node_name;
-  HF_ASSIGN_OR_RETURN(
-      const ClusterId earlier,
-      CheckOthers(setup, record, {migrates, options.source != nullptr && !migrates, contents},
-                  options));
-  record.machines = ChooseRecoveredMachines(setup.self(), record.machines, setup.configured);
-  options.reported_token = std::max(options.reported_token, earlier.token_floor);
+  const RecoveryRequest recovery{
+      .self = setup.self(),
+      .membership = stored.value_or(Membership{config.node_name, {}, {}, 0, setup.configured}),
+      .configured = setup.configured,
+      .migrates = migrates,
+      .restores = options.source != nullptr && !migrates,
+      .has_data = contents.has_member_data || contents.has_node_data};
+  HF_ASSIGN_OR_RETURN(const Membership record, CheckOthers(setup, recovery, options));
+  options.reported_token = std::max(options.reported_token, record.cluster.token_floor);
   if (options.is_dry_run) {
     options.reported_token = std::max(options.reported_token, directory.ReadLastToken());
     return engine::PreviewRestore(options);
   }
-  // The time also orders recoveries that know nothing of each other.
-  record.cluster.generation = std::max(
-      earlier.generation + 1, static_cast<std::uint64_t>(ToMillis(WallNow().time_since_epoch())));
   HF_ASSIGN_OR_RETURN(const FileDescriptor pause,
                       WaitForLock(directory, DataDirectory::Lock::kPause));
   HF_ASSIGN_OR_RETURN(const FileDescriptor lock,

@@ -158,6 +158,7 @@ Result<bool> RunUntilSignal(Supervisor& supervisor, ControlServer& control, Vote
     HF_RETURN_IF_ERROR(supervisor.FollowPauseLock());
     const int signal = sigtimedwait(&signals, nullptr, &kTick);
     control.RestoreRenewals();
+    control.TrustInvitations();
     if (signal == SIGTERM || signal == SIGINT) {
       stop.Receive(signal);
     }

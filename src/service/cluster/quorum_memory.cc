@@ -1,0 +1,26 @@
+#include "service/cluster/quorum_memory.h"
+
+namespace holdfast::cluster {
+
+void QuorumMemory::Update(const Observation& seen, BootTime now, LocalFacts& local) {
+  const Membership& own = local.membership;
+  if (cluster_ != own.cluster) {
+    // After a start, the listed machines get the same time to form a quorum.
+    cluster_ = own.cluster;
+    voters_ = own.machines;
+    voters_seen_at_ = now;
+    overlooked_.clear();
+  }
+  if (seen.view.has_value() && seen.view->etcd_id == own.cluster.etcd_id) {
+    voters_ = seen.view->VotingMachines();
+    voters_seen_at_ = now;
+  }
+  if (const Report* quorum = seen.FindOverlookedQuorum(own); quorum != nullptr) {
+    overlooked_ = quorum->membership.name;
+    overlooked_seen_at_ = now;
+  }
+  local.recent_voters = now - voters_seen_at_ < kLife ? voters_ : Machines();
+  local.overlooked_voter = now - overlooked_seen_at_ < kLife ? overlooked_ : "";
+}
+
+}  // namespace holdfast::cluster
