@@ -160,14 +160,18 @@ class World {
   void Heal() {
     cluster_.set_has_faults(false);
     Settle();
-    if (!NewestClusterServes()) {
+    // A machine of which one recovery did not know can make it void, and is then the next choice.
+    for (int attempt = 0; attempt < 3 && cluster_.violation().empty() && !NewestClusterServes();
+         ++attempt) {
+      const Observation seen = Survey();
+      const HostId chosen = seen.NewestCluster() == nullptr ? 0 : *cluster_.FindHost(through_);
       for (HostId id = 0; id < kHosts; ++id) {
         cluster_.Stop(id);
       }
-      EXPECT_TRUE(cluster_.Recover(0).ok());
+      EXPECT_TRUE(cluster_.Recover(chosen).ok());
       Settle();
     }
-    if (WipeOverlookedMachines()) {
+    if (cluster_.HasQuorum() && WipeOverlookedMachines()) {
       Settle();
     }
   }
@@ -192,16 +196,19 @@ class World {
            });
   }
 
-  // Wipes the machines that keep the data of another cluster on purpose, as their reports say, or
-  // that the newest cluster does not list and so never calls. Returns whether there were any.
+  // Wipes each machine of another cluster that asks for that, or that never hears of the newest one
+  // because one of their lists lacks the other. Returns whether there were any.
   bool WipeOverlookedMachines() {
     const View view = cluster_.FindNewestEtcd()->view();
+    const auto has_member = [&](const Machine& machine) {
+      return view.MemberOf(machine) != nullptr;
+    };
     bool has_wiped = false;
     for (HostId id = 0; id < kHosts; ++id) {
       const std::optional<Membership>& own = HostAt(id).disk.membership;
       if (own.has_value() && own->cluster.etcd_id != view.etcd_id &&
-          (!IsListed(view.machines, all_[id]) ||
-           HostAt(id).supervisor.report.problem.contains("wipe"))) {
+          (HostAt(id).supervisor.report.problem.contains("wipe") ||
+           !IsListed(view.machines, all_[id]) || std::ranges::none_of(own->machines, has_member))) {
         cluster_.Wipe(id);
         has_wiped = true;
       }
@@ -230,8 +237,9 @@ TEST(Supervisors, KeepTheirRulesUnderFaults) {
     }
     events["clone"] += world.clones();
   }
-  for (const char* event : {"founding", "replacement", "removal", "discard", "recovery",
-                            "set aside", "defragmentation", "trim", "reset", "clone"}) {
+  for (const char* event :
+       {"founding", "replacement", "removal", "discard", "recovery", "set aside", "defragmentation",
+        "trim", "reset", "clone", "void recovery"}) {
     EXPECT_GT(events[event], testing_support::Scaled(10, 0)) << event;
   }
 }

@@ -84,6 +84,37 @@ class Recovery(machines.TestCase):
         facts.check(cluster, recovered=True)
         self.assert_blocked_then_above(cluster, last)
 
+    def test_a_wiped_machine_with_an_outdated_list_rejoins_even_after_a_restore(self):
+        cluster = self.cluster()
+        for old, new in ("bd", "ce"):
+            replace = ("cluster", "replace", f"{old}.example", "--with", f"{new}.example")
+            cluster.json(*replace, "--no-wait")
+            cluster.deploy(new)
+            cluster.json(*replace)
+            cluster[old].power_off()
+        backup = self.path("nightly.hfb")
+        cluster.json("backup", backup)
+        held = cluster.json("acquire", "ledger", "--ttl", "10m")["fencing_token"]
+        stale = cluster["a"]
+        self.assertNotIn("d.example", (stale.folder / "holdfast.toml").read_text())
+
+        stale.power_off()
+        shutil.rmtree(stale.data)
+        stale.start()
+        cluster.wait_healthy()
+
+        # Without its supervisor, nothing tells the command of the other two machines.
+        stale.power_off()
+        shutil.rmtree(stale.data)
+        stale.plug_in()
+        stale.json("restore", backup, str(stale.data))
+        stale.start()
+        stale.wait_logged("the recovery did not know of a quorum")
+        self.assertEqual(list(cluster.wait_healthy()), ["a.example", "d.example", "e.example"])
+        for name in "de":
+            self.assertEqual(list(cluster[name].data.glob("before-recovery-*")), [])
+        self.assertEqual(cluster.json("describe", "ledger")["holder"]["fencing_token"], held)
+
     def test_a_machine_that_has_seen_tokens_above_the_floor_refuses_to_join(self):
         cluster, _ = self.aged_cluster()
         cluster["c"].power_off()

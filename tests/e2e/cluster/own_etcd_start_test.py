@@ -182,7 +182,9 @@ class Founding(machines.TestCase):
                             "all machines wait")
         status = cluster.json("cluster", "status", code=1)
         self.assertEqual([row["member"] for row in status["machines"]], ["waiting"] * 3)
-        self.assertIn("run `holdfast recover`", status["problems"][0]["problem"])
+        # These machines cannot be told from those of a new cluster that starts slowly.
+        self.assertIn("its state must come from a backup", status["problems"][0]["problem"])
+        self.assertNotIn("holdfast recover", status["problems"][0]["problem"])
 
         (cluster.admin / "founded").unlink()
         self.assertEqual(cluster.json("cluster", "found"), {"founded": True, "exists": True, "healthy": True})

@@ -9,5 +9,7 @@ holdfast_module(supervisor
           invitation.cc machine_settings.cc renewals.cc wal_tail.cc
   DEPS auth base membership etcd grpc net peers process replication server storage supervisor_stubs tls
   LIBS absl::strings fmt::fmt gRPC::grpc++
-  TESTS blocked_streams_test.cc data_directory_test.cc renewals_test.cc send_buffers_test.cc wal_tail_test.cc)
+  TESTS blocked_streams_test.cc control_server_test.cc data_directory_test.cc renewals_test.cc send_buffers_test.cc
+        wal_tail_test.cc
+  TEST_LIBS GTest::gmock)
 target_compile_definitions(holdfast_supervisor PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

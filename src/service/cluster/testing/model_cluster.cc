@@ -164,7 +164,7 @@ Status ModelCluster::GrantPermit(const Machine& machine, const std::string& volu
   if (!id.has_value()) {
     return UnavailableError(machine.host + " is down");
   }
-  hosts_[*id].permit = ModelPermit{volumes, now_};
+  hosts_[*id].permit = ModelPermit{volumes, now_, ++last_id_};
   return {};
 }
 
@@ -281,10 +281,13 @@ std::string ModelCluster::Describe() const {
   for (const ModelHost& host : hosts_) {
     const Membership own = MembershipOf(host);
     text += fmt::format(
-        "{}: up={} phase={} cluster={:x} generation={} member={:x} machines={} asked={} {}\n",
+        "{}: up={} phase={} cluster={:x} generation={} member={:x} machines={} asked={} "
+        "snapshot={} "
+        "ready={} {}\n",
         host.folder.self.name, host.is_up, static_cast<int>(own.phase), own.cluster.etcd_id,
         own.cluster.generation, own.member_id, FormatMachines(own.machines),
-        FormatMachines(own.asked), host.supervisor.report.problem);
+        FormatMachines(own.asked), host.disk.snapshot, host.supervisor.node_is_ready,
+        host.supervisor.report.problem);
   }
   return text;
 }
@@ -532,14 +535,15 @@ void ModelCluster::Record(HostId id, const Membership& record) {
   ModelHost& host = hosts_[id];
   if (record.phase == Phase::kFounding) {
     ++findings_.events["founding"];
-    findings_.Require(!std::exchange(host.permit.value().is_used, true),
-                      "one permit founds one cluster");
+    host.founding_permit = host.permit.value().id;
     for (const ModelHost& other : hosts_) {
       findings_.Require(other.folder.is_misplaced || !other.disk.has_node_data ||
                             !IsListed(record.machines, other.folder.self),
                         "no cluster is founded beside a machine with data");
     }
   } else if (MembershipOf(host).phase == Phase::kFounding) {
+    findings_.Require(used_permits_.insert(host.founding_permit).second,
+                      "one permit founds one cluster");
     new_logs_.push_back({record.cluster.etcd_id, id, false});
   }
   host.disk.membership = record;

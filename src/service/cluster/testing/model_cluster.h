@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <random>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -137,6 +139,7 @@ class ModelCluster {
   ModelFindings findings_;
   std::map<std::uint64_t, ModelEtcd> etcds_;
   std::vector<NewLog> new_logs_;
+  std::set<std::uint64_t> used_permits_;
   std::uint64_t last_id_;  // It starts at random, so that two models share no ID.
 };
 

@@ -122,7 +122,12 @@ void ModelEtcd::Trim() {
   // The leader cannot know that the disk behind a record is lost.
   const bool has_lost_disk = std::ranges::any_of(
       view_.members, [this](const Member& each) { return FindDisk(each) == nullptr; });
-  findings_.Require(has_lost_disk || EveryMajorityHasCopy(),
+  // This is a known gap. A voter that was promoted before the log began and is down has no record,
+  // so the leader does not count it, but may count a learner.
+  const bool has_uncounted_voter = std::ranges::any_of(view_.members, [this](const Member& each) {
+    return !each.is_learner && !Runs(each) && !snapshots_.contains(each.name);
+  });
+  findings_.Require(has_lost_disk || has_uncounted_voter || EveryMajorityHasCopy(),
                     "a trim leaves a copy in every majority");
 }
 

@@ -53,7 +53,7 @@ struct ModelSupervisor {
 struct ModelPermit {
   std::string volumes;
   BootTime granted_at{};
-  bool is_used = false;  // A founding has been recorded with it.
+  std::uint64_t id = 0;
 };
 
 struct ModelHost {
@@ -62,6 +62,7 @@ struct ModelHost {
   bool is_up = false;
   ModelSupervisor supervisor = {};
   std::optional<ModelPermit> permit = {};
+  std::uint64_t founding_permit = 0;  // The ID of the permit with which it last began to found.
   bool is_fragmented = false;
 };
 using ModelHosts = std::deque<ModelHost>;
