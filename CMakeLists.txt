@@ -69,6 +69,7 @@ add_folders(client bucket library exec connect)
 add_folders(service core codec journal engine replication replication/etcd replication/peers restore rights region
                     quota redis_locks kubernetes relay limits observe api/json api console front front/grpc front/http
                     front/resp cluster server cluster/supervisor cluster/setup cluster/bootstrap)
+add_folders(admin plan live)
 add_folders(agent limiter quota resp envoy sessions daemon)
 add_folders(tools check verify scheduler quota_sim demo demo/console demo/locks demo/quota demo/regions)
 add_folders(programs holdfast)

@@ -16,6 +16,7 @@ ARROWS: dict[str, str] = {
     "service": "common proto gossip",
     "orders": "common client dynamodb",
     "agent": "common proto gossip client service",
+    "admin": "common client service",
 
     "tools/check": "service/core",
     "tools/verify": "common/plot client/library service/core tools/check",
@@ -33,7 +34,7 @@ ARROWS: dict[str, str] = {
     "tools/demo": "common client",
     "tools/demo/orders": "common orders tools/demo tools/load",
 
-    "programs/holdfast": "common client guard service/core service/codec service/journal service/engine "
+    "programs/holdfast": "common client admin guard service/core service/codec service/journal service/engine "
                          "service/replication service/server service/cluster service/limits service/console "
                          "service/restore agent/daemon tools/demo tools/verify tools/quota_sim",
     "programs/bench": "common tools/bench tools/load programs/holdfast",
@@ -65,7 +66,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/cluster/supervisor": "common proto service/cluster service/core service/journal service/replication "
                                   "service/server",
     "service/cluster/bootstrap": "common",
-    "service/cluster/setup": "common service/cluster service/journal service/replication service/server",
+    "service/cluster/setup": "common service/cluster service/core service/journal service/replication service/server",
     "service/rights": "common/auth service/core",
     "service/region": "service/core service/codec service/journal service/engine service/replication",
     "service/quota": "common/metrics service/core service/engine",
@@ -77,6 +78,7 @@ NARROW_ARROWS: dict[str, str] = {
     "service/observe": "common proto service/core service/engine",
     "service/api": "common proto service/core service/engine service/rights service/observe service/quota",
     "service/api/json": "common/json proto",
+    "admin/plan": "client/library service/cluster",
     "orders/core": "common/json dynamodb/values",
     "agent/sessions": "common/auth service/core service/codec service/engine service/rights service/relay",
 }

@@ -6,15 +6,15 @@ holdfast_module(cli
           quota_explain.cc quota_inspect_commands.cc quota_simulate.cc quota_commands.cc redlock_command.cc refresh.cc
           region_output.cc region_demo_command.cc region_commands.cc server_verb.cc session_verbs.cc top_verb.cc
           ttl_warning.cc verify_verb.cc central_output.cc limit_replay.cc pool_lookup.cc pool_plan.cc
-          quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc cluster_access.cc
-          cluster_commands.cc cluster_folders.cc cluster_setup_commands.cc sharing_output.cc key_plan.cc key_plan_file.cc
+          quota_take_commands.cc inspection_commands.cc inspection_output.cc kubeconfig_command.cc admin_command.cc
+          cluster_commands.cc cluster_setup_commands.cc sharing_output.cc key_plan.cc key_plan_file.cc
           quota_plan_commands.cc quota_usage_command.cc usage_output.cc backup_download.cc feature_level_command.cc
-          identity_commands.cc identity_profile.cc replace_ca_command.cc cluster_changes.cc cluster_init.cc
-          bootstrap_command.cc cluster_status.cc region_changes.cc region_identities.cc run_commands.cc holding_output.cc
+          identity_commands.cc identity_profile.cc certificate_commands.cc
+          bootstrap_command.cc cluster_output.cc run_commands.cc holding_output.cc
           restore_commands.cc restore_output.cc
-  DEPS agent_daemon auth base client cluster_bootstrap cluster_setup cmdline codec connect console core csv demo
-       demo_console demo_locks demo_quota demo_regions engine exec guard journal limits membership net process quota_sim
-       replication restore server storage supervisor tls verify
+  DEPS admin_live admin_plan agent_daemon auth base client cluster_bootstrap cluster_setup cmdline codec connect console
+       core csv demo demo_console demo_locks demo_quota demo_regions engine exec guard journal limits membership net
+       process quota_sim replication restore server storage supervisor tls verify
   LIBS absl::strings absl::time CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json PkgConfig::zlib
   TESTS key_plan_test.cc limit_replay_test.cc pool_plan_test.cc quota_explain_test.cc)
 

@@ -15,9 +15,10 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/process/local_server.h"
-#include "programs/holdfast/cluster_access.h"
+#include "programs/holdfast/admin_command.h"
 #include "programs/holdfast/verbs.h"
 #include "service/cluster/bootstrap/secrets.h"
+#include "service/cluster/health.h"
 #include "service/cluster/marker.h"
 
 namespace holdfast::cli {
@@ -186,8 +187,9 @@ Status RunBootstrap(const Invocation& invocation, const BootstrapOptions& option
   HF_ASSIGN_OR_RETURN(const auto scratch,
                       bench::ScratchDirectory::Create(std::filesystem::temp_directory_path(ignored),
                                                       "holdfast-bootstrap"));
+  const Duration timeout = options.timeout.value_or(kDefaultTimeout);
   Bootstrap bootstrap(options, std::move(machines), scratch.path());
-  HF_RETURN_IF_ERROR(WaitUntil(invocation, options.timeout.value_or(kDefaultTimeout), [&] {
+  HF_RETURN_IF_ERROR(admin::WaitUntil(NotifierOf(invocation), timeout, [&] {
     const Status done = bootstrap.RunRound();
     return done.ok() ? "" : done.error().message;
   }));
@@ -216,16 +218,12 @@ void AddBootstrapCommand(CommandLine& line) {
       .Time("--timeout", options->timeout, "How long to wait (10m)")
       .Example("holdfast cluster bootstrap --namespace locks --token-secret t --identities admin")
       .Exits({kDamaged})
-      .Run([options](const Invocation& invocation) {
+      .Run(WithErrors([options](const Invocation& invocation) -> Result<int> {
         options->api.replaces_old = options->renews;
-        const Status done = RunBootstrap(invocation, *options);
-        if (!done.ok()) {
-          PrintError(invocation.format, done.error());
-          return static_cast<int>(ExitCodeOf(done.error()));
-        }
+        HF_RETURN_IF_ERROR(RunBootstrap(invocation, *options));
         Print(invocation.format, {{"done", true}});
         return static_cast<int>(kDone);
-      });
+      }));
 }
 
 }  // namespace holdfast::cli

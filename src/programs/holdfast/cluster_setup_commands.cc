@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,8 +11,10 @@
 #include <vector>
 
 #include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "admin/plan/trial_planner.h"
 #include "common/base/clock.h"
 #include "common/base/environment.h"
 #include "common/base/errors.h"
@@ -21,13 +24,11 @@
 #include "common/process/child_process.h"
 #include "common/process/local_server.h"
 #include "common/process/program_path.h"
-#include "programs/holdfast/cluster_access.h"
-#include "programs/holdfast/cluster_folders.h"
-#include "programs/holdfast/cluster_init.h"
-#include "programs/holdfast/cluster_status.h"
+#include "programs/holdfast/admin_command.h"
 #include "programs/holdfast/verbs.h"
-#include "service/cluster/marker.h"
 #include "service/cluster/setup/folder_texts.h"
+#include "service/cluster/setup/hosts.h"
+#include "service/cluster/setup/init.h"
 #include "service/cluster/setup/install.h"
 #include "service/cluster/supervisor/preflight.h"
 
@@ -39,9 +40,68 @@ using cluster::Machine;
 using cluster::Manifest;
 using cluster::Path;
 
-int ReportFailure(const Invocation& invocation, const Error& error) {
-  PrintError(invocation.format, error);
-  return ExitCodeOf(error);
+struct InitOptions {
+  std::string directory = "holdfast-cluster";
+  std::vector<std::string> nodes;
+  std::map<std::string, std::string> zones;
+  std::vector<std::string> aliases;
+  std::vector<std::string> admins;
+  std::vector<std::string> apps;
+  std::vector<std::string> monitors;
+  std::optional<std::uint64_t> days;
+  std::vector<std::string> regions;
+  std::vector<std::string> witnesses;
+  std::optional<Duration> round_trip;
+  bool no_resolve = false;
+  bool dry_run = false;
+};
+
+Result<cluster::LayoutRequest> ReadLayoutRequest(const InitOptions& options) {
+  cluster::LayoutRequest request{.round_trip = options.round_trip,
+                                 .zones = options.zones,
+                                 .aliases = options.aliases,
+                                 .days = options.days};
+  const bool resolves = !options.no_resolve;
+  if (!options.nodes.empty()) {
+    HF_ASSIGN_OR_RETURN(
+        request.nodes, cluster::ParseHosts(absl::StrJoin(options.nodes, ","), "--nodes", resolves));
+  }
+  if (!options.witnesses.empty()) {
+    HF_ASSIGN_OR_RETURN(
+        request.witnesses,
+        cluster::ParseHosts(absl::StrJoin(options.witnesses, ","), "--witness", resolves));
+  }
+  for (const std::string& region : options.regions) {
+    HF_ASSIGN_OR_RETURN(request.regions.emplace_back(), cluster::ParseRegion(region, resolves));
+  }
+  for (const std::string& name : options.admins) {
+    request.identities.push_back({name, "admin"});
+  }
+  for (const std::string& name : options.monitors) {
+    request.identities.push_back({name, "reader"});
+  }
+  for (const std::string& app : options.apps) {
+    const std::vector<std::string> words =
+        absl::StrSplit(app, absl::ByAnyChar("=, "), absl::SkipEmpty());
+    if (words.size() < 2 || !app.starts_with(words[0] + "=")) {
+      return InvalidArgument("--app", "NAME=NAMESPACE,...", "--app " + app + " names no namespace");
+    }
+    request.identities.push_back({words[0], "user", {words.begin() + 1, words.end()}});
+  }
+  return request;
+}
+
+Result<cluster::Layout> ReadLayout(const InitOptions& options, const AdminFolder& root) {
+  HF_ASSIGN_OR_RETURN(const cluster::LayoutRequest request, ReadLayoutRequest(options));
+  return PrepareLayout(request, root);
+}
+
+Status WriteFolders(const Invocation& invocation, const InitOptions& options,
+                    const AdminFolder& root) {
+  HF_ASSIGN_OR_RETURN(const cluster::Layout layout, ReadLayout(options, root));
+  HF_ASSIGN_OR_RETURN(const cluster::Notes notes, WriteLayout(layout, root));
+  PrintNotes(invocation, notes);
+  return {};
 }
 
 // Returns the machines of all clusters. One that has a voter too is listed once.
@@ -69,9 +129,7 @@ std::vector<Path> ListConfigs(const AdminFolder& root, const Machine& machine) {
   return configs;
 }
 
-Result<Object> RunInit(const Invocation& invocation, const InitOptions& options) {
-  const AdminFolder root(Path(options.directory) / cluster::kAdminName);
-  HF_RETURN_IF_ERROR(WriteFolders(invocation, options, root));
+Result<Object> DescribeFolders(const AdminFolder& root) {
   HF_ASSIGN_OR_RETURN(const std::vector<AdminFolder> clusters, root.ListClusters());
   HF_ASSIGN_OR_RETURN(const Manifest manifest, clusters.front().ReadManifest());
   HF_ASSIGN_OR_RETURN(const cluster::Machines machines, ListAllMachines(root));
@@ -114,13 +172,16 @@ Result<Object> RunInit(const Invocation& invocation, const InitOptions& options)
   return answer;
 }
 
-int Init(const Invocation& invocation, const InitOptions& options) {
-  const Result<Object> answer = RunInit(invocation, options);
-  if (!answer.ok()) {
-    return ReportFailure(invocation, answer.error());
+Result<int> Init(const Invocation& invocation, const InitOptions& options) {
+  const AdminFolder root(Path(options.directory) / cluster::kAdminName);
+  if (options.dry_run) {
+    HF_ASSIGN_OR_RETURN(const cluster::Layout layout, ReadLayout(options, root));
+    return PrintSteps(invocation, layout.DescribeSteps());
   }
-  Print(invocation.format, *answer);
-  return kDone;
+  HF_RETURN_IF_ERROR(WriteFolders(invocation, options, root));
+  HF_ASSIGN_OR_RETURN(const Object answer, DescribeFolders(root));
+  Print(invocation.format, answer);
+  return static_cast<int>(kDone);
 }
 
 struct InstallOptions {
@@ -128,24 +189,21 @@ struct InstallOptions {
   bool no_start = false;
 };
 
-int Install(const Invocation& invocation, const InstallOptions& options) {
+Result<int> Install(const Invocation& invocation, const InstallOptions& options) {
   log::SetLevel(log::Level::kWarning);
-  const Result<cluster::Installation> done =
-      cluster::InstallService(options.folder, !options.no_start);
-  if (!done.ok()) {
-    return ReportFailure(invocation, done.error());
-  }
-  PrintNotes(invocation, done->kept);
-  Object answer = {{"installed", done->config},
-                   {"data_dir", done->data_directory},
+  HF_ASSIGN_OR_RETURN(const cluster::Installation done,
+                      cluster::InstallService(options.folder, !options.no_start));
+  PrintNotes(invocation, done.kept);
+  Object answer = {{"installed", done.config},
+                   {"data_dir", done.data_directory},
                    {"next", options.no_start ? "run `systemctl start holdfast`"
                                              : "the service has started; its log is in "
                                                "`journalctl -u holdfast`"}};
-  if (!done->note.empty()) {
-    answer.push_back({"warning", done->note});
+  if (!done.note.empty()) {
+    answer.push_back({"warning", done.note});
   }
   Print(invocation.format, answer);
-  return kDone;
+  return static_cast<int>(kDone);
 }
 
 struct UpOptions {
@@ -210,19 +268,6 @@ void RotateLogs(const AdminFolder& folder, const cluster::Machines& machines) {
   }
 }
 
-// Takes the next step in founding a cluster after a survey. It follows the rules of the chart's
-// Job, but keeps the marker in memory, so no other run and no copy of the folders can use it.
-void AdvanceFounding(ClusterAccess& access, std::optional<std::string>& marker) {
-  const cluster::MarkerStep step =
-      PlanMarker(marker, /*may_have_run=*/false, access.machines(), access.last_survey());
-  if (step.kind == cluster::MarkerStep::Kind::kStore) {
-    marker = step.volumes;
-  } else if (step.kind == cluster::MarkerStep::Kind::kGrantPermit) {
-    // After a failure, the next round sends it again.
-    static_cast<void>(access.client().GrantPermit(access.machines().front(), step.volumes));
-  }
-}
-
 struct Trial {
   cluster::Machines machines;
   bool is_new = false;  // This run has written the folders. No other run founds their clusters.
@@ -233,28 +278,19 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const T
   constexpr Duration kStartTimeout = Seconds(120);
   HF_ASSIGN_OR_RETURN(const Profile profile, ReadProfileFolder(folder.path(), false));
   const std::string endpoints = absl::StrJoin(profile.endpoints, ",");
-  std::optional<Deployment> regions;
-  ClusterAccesses single;
-  if (folder.HasRegions()) {
-    HF_ASSIGN_OR_RETURN(regions, Deployment::Open(folder));
-  } else {
-    HF_ASSIGN_OR_RETURN(single.emplace_back(), ClusterAccess::Open({folder.path(), {}, {}}));
-  }
-  const ClusterAccesses& accesses = regions.has_value() ? regions->accesses : single;
-  std::vector<std::optional<std::string>> markers(accesses.size());
+  HF_ASSIGN_OR_RETURN(const auto workstation,
+                      admin::Workstation::OpenFolder(folder.path(), admin::Workstation::Scope::kAll,
+                                                     NotifierOf(invocation)));
   const Processes processes = StartMachines(folder, trial.machines);
   bool is_interrupted = false;
-  Status started = WaitUntil(invocation, kStartTimeout, [&] {
-    const std::string problem = regions.has_value()
-                                    ? regions->Inspect().FirstProblem()
-                                    : WhyNotSettled(single[0]->Survey(), single[0]->machines());
-    for (std::size_t i = 0; trial.is_new && i < accesses.size(); ++i) {
-      AdvanceFounding(*accesses[i], markers[i]);
-    }
+  const auto check_signals = [&] {
     constexpr timespec kNoWait{};
     is_interrupted = sigtimedwait(&signals, nullptr, &kNoWait) > 0;
-    return is_interrupted ? "" : problem;
-  });
+    return is_interrupted;
+  };
+  admin::TrialPlanner planner(trial.is_new);
+  const Result<admin::RunResult> started = workstation->Run(
+      planner, {.command = {}, .timeout = kStartTimeout, .is_interrupted = check_signals});
   if (started.ok() && !is_interrupted) {
     if (invocation.format == Format::kJson) {
       Print(invocation.format, {{"profile", std::filesystem::absolute(folder.path()).string()},
@@ -274,7 +310,8 @@ Status RunTrial(const Invocation& invocation, const AdminFolder& folder, const T
   for (const auto& process : processes) {
     stops.emplace_back([&process] { process->Stop(); });
   }
-  return started;
+  HF_RETURN_IF_ERROR(started);
+  return {};
 }
 
 Status DeleteFolders(const AdminFolder& folder, const cluster::Machines& machines) {
@@ -303,7 +340,9 @@ Result<Trial> PrepareTrial(const Invocation& invocation, const UpOptions& option
   }
   const bool had_admin_folder = cluster::Exists(folder.path());
   const bool exists = folder.HasManifest() || folder.HasRegions();
-  HF_RETURN_IF_ERROR(exists ? Status() : WriteFolders(invocation, init, folder));
+  if (!exists) {
+    HF_RETURN_IF_ERROR(WriteFolders(invocation, init, folder));
+  }
   HF_ASSIGN_OR_RETURN(cluster::Machines machines, ListAllMachines(folder));
   const auto port = static_cast<std::uint64_t>(machines.front().port);
   const auto is_missing = [&](const auto& name) { return !folder.ForRegion(name).HasManifest(); };
@@ -314,13 +353,15 @@ Result<Trial> PrepareTrial(const Invocation& invocation, const UpOptions& option
   }
   if (const Status ready = CheckMachinesCanStart(folder, machines); !ready.ok()) {
     // The next run would take these unused folders for those of a cluster that has lost its data.
-    HF_RETURN_IF_ERROR(had_admin_folder ? Status() : DeleteFolders(folder, machines));
+    if (!had_admin_folder) {
+      HF_RETURN_IF_ERROR(DeleteFolders(folder, machines));
+    }
     return ready.error();
   }
   return Trial{std::move(machines), !exists};
 }
 
-int Up(const Invocation& invocation, const UpOptions& options) {
+Result<int> Up(const Invocation& invocation, const UpOptions& options) {
   sigset_t signals;
   sigemptyset(&signals);
   for (const int signal : {SIGTERM, SIGINT, SIGHUP}) {
@@ -332,17 +373,14 @@ int Up(const Invocation& invocation, const UpOptions& options) {
   std::optional<bench::ScratchDirectory> scratch;
   if (options.directory.empty()) {
     std::error_code ignored;
-    auto created = bench::ScratchDirectory::Create(std::filesystem::temp_directory_path(ignored),
-                                                   "holdfast-trial");
-    if (!created.ok()) {
-      return ReportFailure(invocation, created.error());
-    }
-    directory = scratch.emplace(std::move(*created)).path();
+    const Path temporary = std::filesystem::temp_directory_path(ignored);
+    HF_ASSIGN_OR_RETURN(auto created, bench::ScratchDirectory::Create(temporary, "holdfast-trial"));
+    directory = scratch.emplace(std::move(created)).path();
   }
   const AdminFolder folder(Path(directory) / cluster::kAdminName);
-  const Result<Trial> trial = PrepareTrial(invocation, options, folder);
-  const Status done = trial.ok() ? RunTrial(invocation, folder, *trial, signals) : trial.error();
-  return done.ok() ? static_cast<int>(kDone) : ReportFailure(invocation, done.error());
+  HF_ASSIGN_OR_RETURN(const Trial trial, PrepareTrial(invocation, options, folder));
+  HF_RETURN_IF_ERROR(RunTrial(invocation, folder, trial, signals));
+  return static_cast<int>(kDone);
 }
 
 void AddInit(CommandLine& line) {
@@ -375,12 +413,13 @@ void AddInit(CommandLine& line) {
               "How long the API's certificates are valid; they renew themselves (365)")
       .RetiredFlag("--no-permit")
       .Flag("--no-resolve", init->no_resolve, "Accept host names that do not resolve here")
+      .Flag("--dry-run", init->dry_run, kDryRunHelp)
       .Example(
           "holdfast cluster init --nodes a.example,b.example,c.example\n"
           "  holdfast cluster init --round-trip 150ms --region eu=a.example "
           "--region us=b.example --witness c.example")
       .Exits({kDamaged})
-      .Run([init](const Invocation& invocation) { return Init(invocation, *init); });
+      .Run(WithErrors([init](const Invocation& invocation) { return Init(invocation, *init); }));
 }
 
 }  // namespace
@@ -401,7 +440,8 @@ void AddClusterSetupCommands(CommandLine& line) {
       .Flag("--no-start", install->no_start, "Leave the service stopped")
       .Example("sudo holdfast cluster install a.example")
       .Exits({kDamaged})
-      .Run([install](const Invocation& invocation) { return Install(invocation, *install); });
+      .Run(WithErrors(
+          [install](const Invocation& invocation) { return Install(invocation, *install); }));
 
   auto up = std::make_shared<UpOptions>();
   line.Local("cluster up", "",
@@ -415,7 +455,7 @@ void AddClusterSetupCommands(CommandLine& line) {
              "Run these regions instead, each on one machine, with their global cluster")
       .Example("holdfast cluster up")
       .Exits({kDamaged})
-      .Run([up](const Invocation& invocation) { return Up(invocation, *up); });
+      .Run(WithErrors([up](const Invocation& invocation) { return Up(invocation, *up); }));
 }
 
 }  // namespace holdfast::cli

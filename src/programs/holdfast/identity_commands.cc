@@ -1,9 +1,5 @@
 // The subcommands of `holdfast identity`, which manage the identities in the log.
-#include <algorithm>
-#include <functional>
-#include <future>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -14,15 +10,16 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "admin/plan/identity_planners.h"
 #include "client/connect/service.h"
 #include "common/auth/token_hash.h"
-#include "common/base/check.h"
 #include "common/base/errors.h"
+#include "common/base/id.h"
 #include "common/base/status_macros.h"
 #include "common/base/time_text.h"
 #include "common/base/token_file.h"
+#include "programs/holdfast/admin_command.h"
 #include "programs/holdfast/identity_profile.h"
-#include "programs/holdfast/region_identities.h"
 #include "programs/holdfast/verbs.h"
 #include "service/core/identities/messages.h"
 
@@ -41,17 +38,19 @@ struct IdentityOptions {
   std::optional<std::string> token_from;
   bool no_token = false;
   bool removed = false;
+  bool force = false;
+  bool dry_run = false;
 };
 
-using IdentityMethod =
-    Result<client::IdentityResult> (client::Client::*)(const client::IdentityRequest&);
+using admin::IdentityCall;
+using IdentityCommand = Result<int> (*)(const Invocation&, const IdentityOptions&);
 
-// The clusters that a command changes.
-struct Targets {
-  ClusterClients clusters;
-  Status incomplete = {};  // It names those that have not confirmed a change that others have.
+// A change that at least one cluster has made.
+struct SentChange {
+  Object answer;
+  Status complete;                     // It names the clusters that have not confirmed the change.
+  std::vector<std::string> endpoints;  // The current ones, if the service has no regions.
 };
-using IdentityCommand = Result<Object> (*)(const Invocation&, Targets&, const IdentityOptions&);
 
 // An empty value, as from an unset shell variable, must not mean that there is no limit.
 Result<client::IdentityRequest> IdentityRequestOf(const IdentityOptions& options) {
@@ -120,156 +119,123 @@ Object IdentityFields(const client::IdentityInfo& identity, Format format) {
   return fields;
 }
 
-bool IsRevokedToken(const Error& error) {
-  return error.code == ErrorCode::kAlreadyExists && error.field == "token";
+Result<admin::RunResult> RunOnService(const Invocation& invocation, const IdentityOptions& options,
+                                      admin::Planner& planner) {
+  HF_ASSIGN_OR_RETURN(const auto workstation, OpenService(invocation));
+  return workstation->Run(planner, RunOptionsOf(invocation, {}, options.dry_run));
 }
 
-// Calls `send` for all clusters at once, so that a lost region delays no revocation. A cluster that
-// does not know the identity counts as done if `may_be_unknown` is set. Fails if no cluster has
-// made the change.
-template <typename T>
-Result<T> SendToAll(Targets& targets, bool may_be_unknown,
-                    const std::function<Result<T>(client::Client&)>& send) {
-  std::vector<std::future<Result<T>>> pending;
-  pending.reserve(targets.clusters.size());
-  for (const ClusterClient& cluster : targets.clusters) {
-    pending.push_back(std::async(std::launch::async, send, std::ref(*cluster.client)));
-  }
-  std::optional<Result<T>> best;
-  std::vector<std::string> failures;
-  bool is_uncertain = false;
-  for (std::size_t i = 0; i < pending.size(); ++i) {
-    Result<T> result = pending[i].get();
-    const ExitCode code = result.ok() ? kDone : ExitCodeOf(result.error());
-    if (!result.ok() && !(may_be_unknown && result.error().code == ErrorCode::kNotFound)) {
-      failures.push_back(targets.clusters[i].name + " (" + result.error().message + ")");
-      is_uncertain = is_uncertain || code == kUnavailable || code == kOutcomeUnknown;
-    }
-    if (!best.has_value() || (result.ok() && !best->ok())) {
-      best = std::move(result);
-    }
-  }
-  HF_CHECK(best.has_value(), "there is a cluster");
-  if (pending.size() > 1 && (best->ok() ? !failures.empty() : is_uncertain)) {
-    const Error error = UnknownOutcomeError(
-        fmt::format("the change is not confirmed by {}", fmt::join(failures, ", nor by ")));
-    targets.incomplete = error;
-    return best->ok() ? *best : error;
-  }
-  return *best;
-}
-
-template <IdentityMethod kMethod>
-Result<Object> SendIdentityChange(const Invocation& invocation, Targets& targets,
-                                  const IdentityOptions& options) {
+Result<int> PreviewChange(const Invocation& invocation, const IdentityOptions& options,
+                          IdentityCall call) {
   HF_ASSIGN_OR_RETURN(const client::IdentityRequest request, IdentityRequestOf(options));
-  std::mutex mutex;
-  std::vector<client::Client*> changed;
-  Status revoked;
-  const auto send = [&](client::Client& client) -> Result<client::IdentityResult> {
-    auto sent = (client.*kMethod)(request);
-    const std::lock_guard lock(mutex);
-    if (sent.ok() && sent->changed) {
-      changed.push_back(&client);
-    } else if (!sent.ok() && IsRevokedToken(sent.error())) {
-      revoked = sent.error();
-    }
-    return sent;
-  };
-  const bool takes_away =
-      kMethod == &client::Client::RemoveIdentity || kMethod == &client::Client::RevokeToken;
-  const auto result = SendToAll<client::IdentityResult>(targets, takes_away, send);
-  // A newer cluster has never heard of the revocation, and must not keep the token.
-  for (client::Client* client : revoked.ok() ? std::vector<client::Client*>() : changed) {
-    const bool has_created = kMethod == &client::Client::AddIdentity && !request.update;
-    HF_RETURN_IF_ERROR(has_created ? client->RemoveIdentity(request)
-                                   : client->RevokeToken(request));
+  admin::IdentityPlanner planner({call, request});
+  HF_ASSIGN_OR_RETURN(const admin::RunResult run, RunOnService(invocation, options, planner));
+  return PrintSteps(invocation, run.preview);
+}
+
+Result<SentChange> SendChange(const Invocation& invocation, const IdentityOptions& options,
+                              IdentityCall call) {
+  HF_ASSIGN_OR_RETURN(const client::IdentityRequest request, IdentityRequestOf(options));
+  admin::IdentityPlanner planner({call, request});
+  HF_ASSIGN_OR_RETURN(const admin::RunResult run, RunOnService(invocation, options, planner));
+  const Result<client::IdentityResult> result = planner.result();
+  const Status complete = planner.CheckComplete();
+  if (!result.ok()) {
+    return complete.ok() ? result.error() : complete.error();
   }
-  HF_RETURN_IF_ERROR(revoked);
-  HF_RETURN_IF_ERROR(result);
-  Object answer = IdentityFields(result->identity, invocation.format);
-  answer.push_back({"changed", !changed.empty()});
-  return answer;
+  SentChange sent{IdentityFields(result->identity, invocation.format), complete,
+                  run.facts.has_regions() ? invocation.connection.endpoints
+                                          : run.facts.clusters.front().endpoints};
+  sent.answer.push_back({"changed", result->changed});
+  return sent;
+}
+
+Result<int> PrintChange(const Invocation& invocation, const SentChange& sent) {
+  HF_RETURN_IF_ERROR(sent.complete);
+  Print(invocation.format, sent.answer);
+  return static_cast<int>(kDone);
+}
+
+template <IdentityCall kCall>
+Result<int> RunIdentityChange(const Invocation& invocation, const IdentityOptions& options) {
+  if (options.dry_run) {
+    return PreviewChange(invocation, options, kCall);
+  }
+  HF_ASSIGN_OR_RETURN(SentChange sent, SendChange(invocation, options, kCall));
+  if (kCall == IdentityCall::kImport) {
+    HF_RETURN_IF_ERROR(IdentityProfile::Adopt(invocation.connection, options.request.name));
+    sent.answer.push_back({"next", "delete its [[identity]] table, which has no effect any more"});
+  }
+  return PrintChange(invocation, sent);
+}
+
+// Returns an empty string if the identity gets no token, or a dry run would have to create one.
+Result<std::string> ChooseToken(const IdentityOptions& options, const IdentityProfile& profile) {
+  if (options.no_token || (options.dry_run && !options.token_from.has_value())) {
+    return std::string();
+  }
+  Result<std::string> token =
+      options.token_from.has_value() ? ReadTokenFile(*options.token_from) : profile.PrepareToken();
+  if (token.ok() && !auth::IsToken(*token)) {
+    return InvalidArgument("--token-from", auth::kTokenRule, "the token is not valid");
+  }
+  return token;
 }
 
 // Sends a change that comes with a token, and writes the profile.
-Result<Object> SendWithToken(const Invocation& invocation, Targets& targets,
-                             IdentityOptions options, bool is_rotation) {
+template <IdentityCall kCall>
+Result<int> RunChangeWithToken(const Invocation& invocation, const IdentityOptions& given) {
+  IdentityOptions options = given;
   HF_ASSIGN_OR_RETURN(
       const IdentityProfile profile,
       IdentityProfile::Open(invocation.connection, options.request.name, options.out));
-  if (!options.token_from.has_value() && !is_rotation && cluster::Exists(profile.token_file())) {
+  if (!options.token_from.has_value() && kCall == IdentityCall::kAdd &&
+      cluster::Exists(profile.token_file())) {
     options.token_from = profile.token_file();
   }
-  std::string token;
-  if (!options.no_token) {
-    HF_ASSIGN_OR_RETURN(token, options.token_from.has_value() ? ReadTokenFile(*options.token_from)
-                                                              : profile.PrepareToken());
-    if (!auth::IsToken(token)) {
-      return InvalidArgument("--token-from", auth::kTokenRule, "the token is not valid");
-    }
+  HF_ASSIGN_OR_RETURN(const std::string token, ChooseToken(options, profile));
+  if (!token.empty()) {
     options.request.token_sha256 = auth::FormatTokenHash(auth::HashOfToken(token));
   }
-  Result<Object> answer =
-      is_rotation ? SendIdentityChange<&client::Client::AddToken>(invocation, targets, options)
-                  : SendIdentityChange<&client::Client::AddIdentity>(invocation, targets, options);
-  if (!answer.ok()) {
-    const Error& error = answer.error();
+  if (options.dry_run) {
+    return PreviewChange(invocation, options, kCall);
+  }
+  Result<SentChange> sent = SendChange(invocation, options, kCall);
+  if (!sent.ok()) {
+    const Error& error = sent.error();
     if (ExitCodeOf(error) == kUsage || ExitCodeOf(error) == kNotPermitted) {
       profile.Abort();
     }
-    return IsRevokedToken(error) && options.token_from == profile.token_file().string()
+    return admin::IsRevokedToken(error) && options.token_from == profile.token_file().string()
                ? AlreadyExistsError(*options.token_from +
                                     " was revoked: delete that file to get a new token")
                : error;
   }
-  HF_RETURN_IF_ERROR(profile.Commit(invocation.connection, token, targets.incomplete.ok()));
-  answer->push_back({"token_id", options.request.token_sha256.substr(0, auth::kTokenIdDigits)});
-  answer->push_back({"profile", profile.Describe(invocation.connection)});
-  return answer;
-}
-
-Result<Object> RunIdentityAdd(const Invocation& invocation, Targets& targets,
-                              const IdentityOptions& options) {
-  return SendWithToken(invocation, targets, options, /*is_rotation=*/false);
-}
-
-Result<Object> RunIdentityRotate(const Invocation& invocation, Targets& targets,
-                                 const IdentityOptions& options) {
-  HF_ASSIGN_OR_RETURN(Object answer,
-                      SendWithToken(invocation, targets, options, /*is_rotation=*/true));
-  answer.push_back(
-      {"next",
-       "give the clients the new token, and then run `holdfast identity revoke` for the old one"});
-  return answer;
-}
-
-Result<Object> RunIdentityImport(const Invocation& invocation, Targets& targets,
-                                 const IdentityOptions& options) {
-  HF_ASSIGN_OR_RETURN(Object answer, SendIdentityChange<&client::Client::ImportIdentity>(
-                                         invocation, targets, options));
-  HF_RETURN_IF_ERROR(IdentityProfile::Adopt(invocation.connection, options.request.name));
-  answer.push_back({"next", "delete its [[identity]] table, which has no effect any more"});
-  return answer;
-}
-
-Result<Object> RunIdentitySync(const Invocation& /*invocation*/, Targets& targets,
-                               const IdentityOptions& options) {
-  const auto source = std::ranges::find(targets.clusters, options.source, &ClusterClient::name);
-  if (source == targets.clusters.end() || options.source.empty()) {
-    return InvalidArgument("--from", "a region of the profile, or global",
-                           "there is no region named " + options.source);
+  Connection connection = invocation.connection;
+  connection.endpoints = sent->endpoints;
+  HF_RETURN_IF_ERROR(profile.Commit(connection, token, sent->complete.ok()));
+  Object& answer = sent->answer;
+  answer.push_back({"token_id", options.request.token_sha256.substr(0, auth::kTokenIdDigits)});
+  answer.push_back({"profile", profile.Describe(connection)});
+  if (kCall == IdentityCall::kAddToken) {
+    answer.push_back({"next",
+                      "give the clients the new token, and then run `holdfast identity revoke` for "
+                      "the old one"});
   }
-  HF_ASSIGN_OR_RETURN(const IdentityList wanted, ListAllIdentities(*source->client));
-  HF_RETURN_IF_ERROR(SendToAll<bool>(targets, false, [&](client::Client& client) -> Result<bool> {
-    HF_RETURN_IF_ERROR(CopyIdentities(wanted, client, /*only_missing=*/false));
-    return true;
-  }));
-  return Object{{"copied_from", options.source}};
+  return PrintChange(invocation, *sent);
 }
 
-Result<Object> RunIdentityList(const Invocation& invocation, Targets& /*targets*/,
-                               const IdentityOptions& options) {
+Result<int> RunIdentitySync(const Invocation& invocation, const IdentityOptions& options) {
+  admin::SyncPlanner planner(options.source, options.force, ToHex(RandomId()));
+  HF_ASSIGN_OR_RETURN(const admin::RunResult run, RunOnService(invocation, options, planner));
+  if (options.dry_run) {
+    return PrintSteps(invocation, run.preview);
+  }
+  Print(invocation.format, {{"copied_from", options.source}});
+  return static_cast<int>(kDone);
+}
+
+Result<int> RunIdentityList(const Invocation& invocation, const IdentityOptions& options) {
   HF_ASSIGN_OR_RETURN(const auto client, Connect(invocation.connection));
   std::vector<Object> rows;
   client::SearchPage<client::IdentityInfo> page;
@@ -280,7 +246,8 @@ Result<Object> RunIdentityList(const Invocation& invocation, Targets& /*targets*
       rows.push_back(IdentityFields(identity, invocation.format));
     }
   } while (!page.next_page_token.empty());
-  return Object{{"identities", std::move(rows)}};
+  Print(invocation.format, {{"identities", std::move(rows)}});
+  return static_cast<int>(kDone);
 }
 
 Action IdentityActionOf(const std::shared_ptr<IdentityOptions>& options, IdentityCommand command) {
@@ -292,17 +259,8 @@ Action IdentityActionOf(const std::shared_ptr<IdentityOptions>& options, Identit
                                                 "to limit an identity, pass --namespaces"));
       }
     }
-    Result<ClusterClients> clusters = ConnectToAllClusters(invocation.connection);
-    if (!clusters.ok()) {
-      return Fail(invocation, clusters.error());
-    }
-    Targets targets{std::move(*clusters)};
-    const Result<Object> answer = command(invocation, targets, *options);
-    if (!answer.ok() || !targets.incomplete.ok()) {
-      return Fail(invocation, answer.ok() ? targets.incomplete.error() : answer.error());
-    }
-    Print(invocation.format, *answer);
-    return static_cast<int>(kDone);
+    const Result<int> code = command(invocation, *options);
+    return code.ok() ? *code : Fail(invocation, code.error());
   };
 }
 
@@ -311,7 +269,8 @@ Verb AddIdentityChange(CommandLine& line, IdentityOptions& options, const char* 
   return line.OnService(path, "", purpose)
       .Text("NAME", options.request.name, "Name of the identity")
       .Required()
-      .Text("--reason", options.request.reason, "Why; recorded in the audit log");
+      .Text("--reason", options.request.reason, "Why; recorded in the audit log")
+      .Flag("--dry-run", options.dry_run, kDryRunHelp);
 }
 
 Verb WithRightsOptions(Verb verb, IdentityOptions& options) {
@@ -344,7 +303,7 @@ void AddTokenCommands(CommandLine& line, const std::shared_ptr<IdentityOptions>&
   WithProfileOptions(rotate, *options)
       .Example("holdfast identity rotate billing")
       .Exits({kOutcomeUnknown})
-      .Run(IdentityActionOf(options, RunIdentityRotate));
+      .Run(IdentityActionOf(options, RunChangeWithToken<IdentityCall::kAddToken>));
   AddIdentityChange(line, *options, "identity revoke",
                     "Revoke a token for good. The identity keeps its locks and its other tokens.")
       .Text("ID", options->request.token_sha256,
@@ -352,7 +311,7 @@ void AddTokenCommands(CommandLine& line, const std::shared_ptr<IdentityOptions>&
       .Required()
       .Example("holdfast identity revoke billing 3f2a9c1b7d40")
       .Exits({kOutcomeUnknown})
-      .Run(IdentityActionOf(options, SendIdentityChange<&client::Client::RevokeToken>));
+      .Run(IdentityActionOf(options, RunIdentityChange<IdentityCall::kRevokeToken>));
 }
 
 }  // namespace
@@ -372,7 +331,7 @@ void AddIdentityCommands(CommandLine& line) {
             "If the identity exists, replace all its rights and add the token")
       .Example("holdfast identity add billing --namespaces payments")
       .Exits({kOutcomeUnknown})
-      .Run(IdentityActionOf(options, RunIdentityAdd));
+      .Run(IdentityActionOf(options, RunChangeWithToken<IdentityCall::kAdd>));
   line.OnService(
           "identity list", "",
           "List the identities with their rights and the IDs of their tokens, the oldest first.")
@@ -389,26 +348,30 @@ void AddIdentityCommands(CommandLine& line) {
       .Flag("--allow-all", options->allow_all, "Remove the limits of --allow and --allow-read")
       .Example("holdfast identity set billing --allow invoices/ --allow-read stock/")
       .Exits({kOutcomeUnknown})
-      .Run(IdentityActionOf(options, SendIdentityChange<&client::Client::SetIdentity>));
+      .Run(IdentityActionOf(options, RunIdentityChange<IdentityCall::kSet>));
   AddTokenCommands(line, options);
   AddIdentityChange(line, *options, "identity remove",
                     "Revoke all tokens of an identity, and deny its name to client certificates. "
                     "Its locks stay until they expire.")
       .Example("holdfast identity remove billing")
       .Exits({kOutcomeUnknown})
-      .Run(IdentityActionOf(options, SendIdentityChange<&client::Client::RemoveIdentity>));
+      .Run(IdentityActionOf(options, RunIdentityChange<IdentityCall::kRemove>));
   AddIdentityChange(line, *options, "identity import",
                     "Move an identity from the configuration file into the log, with its rights, "
                     "tokens and locks.")
       .Example("holdfast identity import billing")
       .Exits({kOutcomeUnknown})
-      .Run(IdentityActionOf(options, RunIdentityImport));
+      .Run(IdentityActionOf(options, RunIdentityChange<IdentityCall::kImport>));
   line.OnService(
           "identity sync", "",
           "Give all regions and the global cluster the identities of one of them, as after "
-          "a restore. It removes other identities from their logs, and revokes other tokens.")
+          "a restore. It shows each change first, and refuses a source that lacks a change which "
+          "another cluster has.")
       .Text("--from", options->source, "The region whose identities are right, or global")
       .Required()
+      .Flag("--force", options->force,
+            "Undo the changes that the source lacks, and revoke their tokens for good")
+      .Flag("--dry-run", options->dry_run, kDryRunHelp)
       .Example("holdfast identity sync --from frankfurt")
       .Exits({kOutcomeUnknown})
       .Run(IdentityActionOf(options, RunIdentitySync));

@@ -41,7 +41,7 @@ int main(int argc, char** argv) {
   AddFeatureLevelCommand(line);
   AddClusterMaintenanceCommands(line);
   AddBootstrapCommand(line);
-  AddReplaceCaCommand(line);
+  AddCertificateCommands(line);
   AddIdentityCommands(line);
   AddAgentCommand(line);
   AddMembersCommand(line);

@@ -12,9 +12,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "admin/plan/region_planners.h"
 #include "client/connect/service.h"
 #include "common/base/time_text.h"
-#include "programs/holdfast/region_changes.h"
+#include "programs/holdfast/admin_command.h"
 #include "programs/holdfast/region_output.h"
 #include "programs/holdfast/verbs.h"
 
@@ -173,10 +174,18 @@ int ShowMovePlan(const Invocation& invocation, const client::SteerRequest& reque
   });
 }
 
-// Sends the command, and repeats it while the service responds with PENDING. `finish` sees each
-// response first.
-int Steer(const Invocation& invocation, const SteerOptions& options,
-          const std::function<Status(client::SteerResult&)>& finish = {}) {
+int PrintSteerResult(const Invocation& invocation, const client::SteerResult& result,
+                     const char* risk = nullptr) {
+  Object answer{{"outcome", Name(result.outcome)}, {"message", result.message}};
+  if (risk != nullptr && result.outcome != client::SteerOutcome::kRefused) {
+    answer.push_back({"risk", risk});
+  }
+  Print(invocation.format, answer);
+  return result.outcome == client::SteerOutcome::kDone ? kDone : kNotAcquired;
+}
+
+// Sends the command, and repeats it while the service responds with PENDING.
+int Steer(const Invocation& invocation, const SteerOptions& options) {
   client::SteerRequest request = options.request;
   request.verb = options.off ? client::SteerVerb::kThaw : request.verb;
   const auto end = std::chrono::steady_clock::now() + options.wait.value_or(kWaitDefault);
@@ -188,21 +197,10 @@ int Steer(const Invocation& invocation, const SteerOptions& options,
       if (!result.ok()) {
         return Fail(invocation, result.error());
       }
-      if (finish) {
-        if (const Status finished = finish(*result); !finished.ok()) {
-          return Fail(invocation, finished.error());
-        }
-      }
       if (result->outcome != client::SteerOutcome::kPending ||
           std::chrono::steady_clock::now() >= end) {
-        Object answer{{"outcome", Name(result->outcome)}, {"message", result->message}};
-        if (request.force && request.verb == client::SteerVerb::kPromote &&
-            result->outcome != client::SteerOutcome::kRefused) {
-          answer.push_back({"risk", kRiskOfForce});
-        }
-        Print(invocation.format, answer);
-        return static_cast<int>(result->outcome == client::SteerOutcome::kDone ? kDone
-                                                                               : kNotAcquired);
+        const bool is_forced = request.force && request.verb == client::SteerVerb::kPromote;
+        return PrintSteerResult(invocation, *result, is_forced ? kRiskOfForce : nullptr);
       }
       if (invocation.format == Format::kText &&
           std::exchange(last_message, result->message) != last_message) {
@@ -213,32 +211,31 @@ int Steer(const Invocation& invocation, const SteerOptions& options,
   });
 }
 
-// With the administrator's folder, this also removes the region's voters. No region can remove
-// itself, so the command then goes to another one.
-int RemoveRegion(Invocation invocation, const SteerOptions& options) {
-  const std::string& name = options.request.region;
-  const auto root = FindRegions({invocation.connection.profile, {}, {}});
-  const auto sites = root.has_value() ? root->ReadSites() : cluster::Sites();
-  if (!sites.ok()) {
-    return Fail(invocation, sites.error());
+int RemoveRegion(const Invocation& invocation, const SteerOptions& options) {
+  const auto workstation = OpenService(invocation);
+  if (!workstation.ok()) {
+    return Fail(invocation, workstation.error());
   }
-  if (!root.has_value() || sites->FindRegion(name) == nullptr) {
-    return Steer(invocation, options);
+  admin::RemoveRegionPlanner planner(options.request.region, options.reason);
+  const auto result =
+      (*workstation)
+          ->Run(planner,
+                RunOptionsOf(invocation, options.wait.value_or(kWaitDefault), options.dry_run));
+  if (result.ok() && options.dry_run) {
+    return PrintSteps(invocation, result->preview);
   }
-  for (const cluster::Manifest& other : sites->regions) {
-    if (invocation.connection.region == name && other.region != name) {
-      invocation.connection.region = other.region;
-      invocation.connection.endpoints = {JoinAddresses(other.machines, cluster::Port::kClients)};
+  const client::SteerOutcome outcome = planner.response().outcome;
+  if (!result.ok() && outcome != client::SteerOutcome::kRefused &&
+      outcome != client::SteerOutcome::kPending) {
+    return Fail(invocation, result.error());
+  }
+  if (result.ok() && result->facts.folder.sites.has_value()) {
+    if (const std::string imbalance = result->facts.DescribeSites().DescribeImbalance();
+        !imbalance.empty()) {
+      PrintNotes(invocation, {imbalance + "; add a region or a witness"});
     }
   }
-  return Steer(invocation, options, [&](client::SteerResult& result) {
-    // The tier does not know a region that was added here, but has never run.
-    if (result.message == "there is no region " + name) {
-      result = {client::SteerOutcome::kDone, "region " + name + " has been removed"};
-    }
-    return result.outcome == client::SteerOutcome::kDone ? RetireRegion(invocation, *root, name)
-                                                         : Status();
-  });
+  return PrintSteerResult(invocation, planner.response());
 }
 
 using AddOptions = std::function<void(Verb&, SteerOptions&)>;
@@ -321,7 +318,9 @@ void AddRepairCommands(CommandLine& line) {
                   "promise from that region. With the administrator's folder, its voters leave the "
                   "global cluster too.",
                   "holdfast region remove tokyo", [](Verb& verb, SteerOptions& options) {
-                    verb.Text("REGION", options.request.region, "Name of the region").Required();
+                    verb.Text("REGION", options.request.region, "Name of the region")
+                        .Required()
+                        .Flag("--dry-run", options.dry_run, kDryRunHelp);
                   });
 }
 

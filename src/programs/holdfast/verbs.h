@@ -12,7 +12,7 @@ void AddBootstrapCommand(CommandLine& line);
 void AddClusterCommands(CommandLine& line);
 void AddClusterMaintenanceCommands(CommandLine& line);
 void AddClusterSetupCommands(CommandLine& line);
-void AddReplaceCaCommand(CommandLine& line);
+void AddCertificateCommands(CommandLine& line);
 void AddCompletionCommand(CommandLine& line);
 void AddDoctorCommand(CommandLine& line);
 void AddBlockCommands(CommandLine& line);

@@ -144,7 +144,10 @@ Result<Sites> AdminFolder::ReadSites() const {
 tls::TlsFiles AdminFolder::control_files() const {
   const std::string authority = authorities().node_authority();
   const Path next = NextPath(authority);
-  const Path folder = Exists(next / "control.pem") ? next : control_path();
+  Path folder = control_path();
+  for (const Path& newer : {invited_path(), next}) {
+    folder = Exists(newer / "control.pem") ? newer : folder;
+  }
   return {folder / "control.pem", folder / "control.key", root_ / "ca" / (authority + "-ca.pem")};
 }
 
@@ -227,6 +230,17 @@ Result<Notes> AdminFolder::Initialize(Manifest manifest) const {
   HF_RETURN_IF_ERROR(authorities().WriteOwnCertificate(manifest, control_path()));
   Notes notes;
   HF_RETURN_IF_ERROR(UpdateClients(before, manifest, notes));
+  HF_RETURN_IF_ERROR(WriteClients(manifest));
+  for (const Machine& machine : manifest.machines) {
+    HF_RETURN_IF_ERROR(AddClientTokens(manifest, before.issued_tokens, plans[machine.name]));
+    HF_RETURN_IF_ERROR(WriteMachine(manifest, machine, plans[machine.name], notes));
+  }
+  HF_RETURN_IF_ERROR(DeletePermits(before.machines));
+  HF_RETURN_IF_ERROR(StoreManifests(manifest));
+  return notes;
+}
+
+Status AdminFolder::WriteClients(Manifest& manifest) const {
   manifest.issued_tokens.clear();
   for (const ClientIdentity& identity : manifest.identities) {
     HF_ASSIGN_OR_RETURN(const std::string token, CreateClient(manifest, identity));
@@ -234,18 +248,28 @@ Result<Notes> AdminFolder::Initialize(Manifest manifest) const {
   }
   HF_ASSIGN_OR_RETURN(const std::vector<Path> homes, ListHomes());
   for (const Path& home : homes) {
-    const bool needs_profile = !region_.empty() && Exists(home / kProfileOwnerFile);
-    HF_RETURN_IF_ERROR(needs_profile ? WriteProfile(manifest, home) : Status());
+    if (!region_.empty() && Exists(home / kProfileOwnerFile)) {
+      HF_RETURN_IF_ERROR(WriteProfile(manifest, home));
+    }
   }
-  for (const Machine& machine : manifest.machines) {
-    HF_RETURN_IF_ERROR(AddClientTokens(manifest, before.issued_tokens, plans[machine.name]));
-    HF_RETURN_IF_ERROR(WriteMachine(manifest, machine, plans[machine.name], notes));
-  }
-  HF_RETURN_IF_ERROR(DeletePermits(before.machines));
-  // The manifests are written last, so an interrupted run still counts as the first.
+  return {};
+}
+
+// The manifests are written last, so an interrupted run still counts as the first.
+Status AdminFolder::StoreManifests(const Manifest& manifest) const {
   HF_RETURN_IF_ERROR(StoreFile(path_ / kManifestName, ManifestToJson(manifest)));
-  HF_RETURN_IF_ERROR(StoreFile(path_ / kWrittenName, ManifestToJson(manifest)));
-  return notes;
+  return StoreFile(path_ / kWrittenName, ManifestToJson(manifest));
+}
+
+Status AdminFolder::Learn(Manifest manifest, const std::vector<PeerSettings>& machines) const {
+  std::error_code ignored;
+  manifest.location = std::filesystem::absolute(root_, ignored);
+  HF_RETURN_IF_ERROR(WriteClients(manifest));
+  for (const PeerSettings& own : machines) {
+    HF_ASSIGN_OR_RETURN(const FolderPlan plan, InheritSettings(manifest, own.machine, {own}));
+    HF_RETURN_IF_ERROR(StoreSettings(manifest, own.machine, plan));
+  }
+  return StoreManifests(manifest);
 }
 
 Result<Notes> AdminFolder::UpdateMachines(const Machines& machines) const {
@@ -383,14 +407,21 @@ Result<std::vector<PeerSettings>> AdminFolder::ReadSettings(const Machines& mach
   return peers;
 }
 
-Status AdminFolder::WriteMachine(const Manifest& manifest, const Machine& machine,
-                                 const FolderPlan& plan, Notes& notes) const {
+Status AdminFolder::StoreSettings(const Manifest& manifest, const Machine& machine,
+                                  const FolderPlan& plan) const {
   const Path folder = FolderOf(machine);
   for (const auto& [name, text] : plan.files) {
     const bool hashes = name.ends_with(kTokenSuffix) &&
                         (manifest.hashes_tokens || text != ReadOrEmpty(folder / name));
     HF_RETURN_IF_ERROR(StoreFile(folder / name, hashes ? HashTokens(text) : text));
   }
+  return {};
+}
+
+Status AdminFolder::WriteMachine(const Manifest& manifest, const Machine& machine,
+                                 const FolderPlan& plan, Notes& notes) const {
+  const Path folder = FolderOf(machine);
+  HF_RETURN_IF_ERROR(StoreSettings(manifest, machine, plan));
   for (const std::string& note : plan.notes) {
     notes.push_back(folder.string() + ": " + note);
   }

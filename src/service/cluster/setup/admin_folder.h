@@ -60,6 +60,8 @@ class AdminFolder {
   tls::TlsFiles control_files() const;
   // This folder has the key with which a region enters the global tier.
   Path tier_key_path() const { return root_ / "ca/regions" / region_; }
+  // This folder has the certificate of an invitation, until the CAs have been replaced.
+  Path invited_path() const { return path_ / "invited"; }
   Path control_path() const { return is_global() ? path_ : root_; }
 
   bool HasManifest() const;
@@ -70,6 +72,10 @@ class AdminFolder {
   Result<Notes> Initialize(Manifest manifest) const;
   // Puts a new list into the manifest and into all folders that exist. It needs no CA key.
   Result<Notes> UpdateMachines(const Machines& machines) const;
+  // Writes the manifest and the profiles of a cluster that runs, but that this folder has not set
+  // up. Each of `machines` gets a folder with its own settings, but no certificates. It needs no CA
+  // key.
+  Status Learn(Manifest manifest, const std::vector<PeerSettings>& machines) const;
   // Writes a machine's whole folder, with new certificates and the settings of `peers`.
   Result<Notes> WriteNewMachine(const Manifest& manifest, const Machine& machine,
                                 const std::vector<PeerSettings>& peers) const;
@@ -108,6 +114,11 @@ class AdminFolder {
   // Adds each client's token, unless it is among `issued` and the operator has deleted it since.
   Status AddClientTokens(const Manifest& manifest, const TokenHashes& issued,
                          FolderPlan& plan) const;
+  // Creates what the clients' folders lack, and records the hashes of their tokens.
+  Status WriteClients(Manifest& manifest) const;
+  Status StoreManifests(const Manifest& manifest) const;
+  Status StoreSettings(const Manifest& manifest, const Machine& machine,
+                       const FolderPlan& plan) const;
   Status WriteMachine(const Manifest& manifest, const Machine& machine, const FolderPlan& plan,
                       Notes& notes) const;
 

@@ -177,6 +177,11 @@ Result<std::string> Authorities::Issue(const std::string& authority,
     return BusyError(
         "no certificate is issued until you repeat and finish `holdfast cluster replace-ca`");
   }
+  if (Exists(path_ / ("next-" + authority)) && !Exists(path_ / (authority + "-ca.key"))) {
+    return BusyError(
+        "this folder lacks the key of the old CA, so it issues no certificate until you run "
+        "`holdfast cluster replace-ca` with --clients-ready");
+  }
   const Result<std::string> certificate = ReadAuthorityCertificate(authority);
   const Result<std::string> key = ReadSmallFile(path_ / (authority + "-ca.key"));
   const Result<std::string> public_key = tls::PublicKeyOf(key_or_certificate);

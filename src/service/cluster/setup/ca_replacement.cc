@@ -22,6 +22,11 @@ std::string WithoutCertificates(const std::string& bundle, const std::string& un
 
 }  // namespace
 
+std::string MergeCertificates(const std::string& bundle, const std::string& more) {
+  const char* separator = bundle.empty() || bundle.ends_with('\n') ? "" : "\n";
+  return bundle + separator + WithoutCertificates(more, bundle);
+}
+
 Result<std::vector<Path>> CaReplacement::ListClientFiles() const {
   HF_ASSIGN_OR_RETURN(const std::vector<Path> homes, folder_.ListHomes());
   HF_ASSIGN_OR_RETURN(const std::vector<AdminFolder> clusters, folder_.ListClusters());
@@ -48,16 +53,20 @@ std::string CaReplacement::ReadOld() const {
   return old;
 }
 
-Status CaReplacement::Begin() const {
-  HF_RETURN_IF_ERROR(folder_.NextAuthority(name_).CreateIfMissing(name_));
+// The workstation's own file comes last, so the others are done once it has the new CA.
+Status CaReplacement::Trust(const std::string& authorities) const {
   HF_ASSIGN_OR_RETURN(std::vector<Path> paths, ListClientFiles());
   paths.push_back(current_path());
   for (const Path& path : paths) {
     HF_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(path));
-    const char* separator = text.ends_with('\n') ? "" : "\n";
-    HF_RETURN_IF_ERROR(StoreFile(path, text + separator + WithoutCertificates(ReadNew(), text)));
+    HF_RETURN_IF_ERROR(StoreFile(path, MergeCertificates(text, authorities)));
   }
   return {};
+}
+
+Status CaReplacement::Begin() const {
+  HF_RETURN_IF_ERROR(folder_.NextAuthority(name_).CreateIfMissing(name_));
+  return Trust(ReadNew());
 }
 
 Status CaReplacement::SwitchOwnCertificate(const Manifest& manifest) const {
@@ -67,8 +76,7 @@ Status CaReplacement::SwitchOwnCertificate(const Manifest& manifest) const {
 Result<CredentialTexts> CaReplacement::PlanTrust(const Machine& machine,
                                                  const MachineCertificates& current,
                                                  bool keeps_old) const {
-  const std::string wanted =
-      ReadNew() + (keeps_old ? WithoutCertificates(current.node_ca, ReadNew()) : "");
+  const std::string wanted = MergeCertificates(ReadNew(), keeps_old ? current.node_ca : "");
   HF_RETURN_IF_ERROR(
       StoreFile(folder_.FolderOf(machine) / kCredentialsName / "node-ca.pem", wanted));
   return wanted == current.node_ca ? CredentialTexts() : CredentialTexts{{"node-ca.pem", wanted}};
@@ -76,13 +84,14 @@ Result<CredentialTexts> CaReplacement::PlanTrust(const Machine& machine,
 
 Result<CredentialTexts> CaReplacement::PlanTierFiles(const AdminFolder& region,
                                                      const Machine& machine,
-                                                     std::uint64_t step) const {
+                                                     const std::string& current, bool has_new_keys,
+                                                     bool keeps_old) const {
   CredentialTexts files;
-  if (step >= 2) {
+  if (has_new_keys) {
     HF_ASSIGN_OR_RETURN(files, folder_.NextAuthority(name_).PrepareTierCredentials(
                                    region.region(), region.tier_key_path()));
   }
-  files["global-ca.pem"] = ReadNew() + (step < 3 ? ReadOld() : "");
+  files["global-ca.pem"] = MergeCertificates(ReadNew(), keeps_old ? current : "");
   for (const auto& [name, text] : files) {
     HF_RETURN_IF_ERROR(StoreFile(region.FolderOf(machine) / kCredentialsName / name, text));
   }
@@ -93,15 +102,19 @@ bool CaReplacement::HasOldApiCertificate(const std::string& chain) const {
   return tls::IsSignedBy(chain, ReadOld());
 }
 
+// `init` may have issued the folder's certificate again since the machine got its new one.
+bool CaReplacement::NeedsApiKeys(const Machine& machine, const MachineCertificates& current) const {
+  return HasOldApiCertificate(
+      tls::IsSignedBy(current.api, ReadNew())
+          ? ReadOrEmpty(folder_.FolderOf(machine) / kCredentialsName / "api.pem")
+          : current.api);
+}
+
 Result<CredentialTexts> CaReplacement::PlanKeys(const Manifest& manifest, const Machine& machine,
                                                 const MachineCertificates& current) const {
   const bool is_node = name_ != kApiAuthority;
   const Path folder = folder_.FolderOf(machine) / kCredentialsName;
-  // `init` may have issued the folder's certificate again since the machine got its new one.
-  const bool is_api_done = tls::IsSignedBy(current.api, ReadNew())
-                               ? !HasOldApiCertificate(ReadOrEmpty(folder / "api.pem"))
-                               : !HasOldApiCertificate(current.api);
-  if (is_node ? tls::IsSignedBy(current.node, ReadNew()) : is_api_done) {
+  if (is_node ? tls::IsSignedBy(current.node, ReadNew()) : !NeedsApiKeys(machine, current)) {
     return CredentialTexts();
   }
   const std::vector<std::string> names =
@@ -136,9 +149,15 @@ Status CaReplacement::Finish() const {
     HF_RETURN_IF_ERROR(StoreFile(path, WithoutCertificates(ReadOrEmpty(path), old)));
   }
   for (const char* name : {"control.key", "control.pem"}) {
-    HF_RETURN_IF_ERROR(Exists(next_ / name)
-                           ? StoreFile(folder_.control_path() / name, ReadSmallFile(next_ / name))
-                           : Status());
+    if (Exists(next_ / name)) {
+      HF_RETURN_IF_ERROR(StoreFile(folder_.control_path() / name, ReadSmallFile(next_ / name)));
+    }
+  }
+  HF_ASSIGN_OR_RETURN(const std::vector<AdminFolder> clusters, folder_.ListClusters());
+  for (const AdminFolder& cluster : clusters) {
+    if (cluster.authorities().node_authority() == name_) {
+      HF_RETURN_IF_ERROR(RemoveAll(cluster.invited_path()));
+    }
   }
   for (const std::string& name : {name_ + "-ca.key", name_ + "-ca.pem"}) {
     HF_RETURN_IF_ERROR(StoreFile(folder_.root() / "ca" / name, ReadSmallFile(next_ / name)));

@@ -3,7 +3,6 @@
 // docs/internals/protocols/supervisor.md gives the order of the steps.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +11,9 @@
 
 namespace holdfast::cluster {
 
+// Returns `bundle` followed by those certificates of `more` that it lacks.
+std::string MergeCertificates(const std::string& bundle, const std::string& more);
+
 class CaReplacement {
  public:
   // `name` is that of a CA. The folder must outlive the object.
@@ -19,6 +21,14 @@ class CaReplacement {
       : folder_(folder), name_(std::move(name)), next_(folder.NextPath(name_)) {}
 
   bool has_begun() const { return Exists(next_); }
+  // Whether SwitchOwnCertificate was called, which comes before the first key of a machine.
+  bool has_issued() const { return Exists(next_ / "control.pem"); }
+  // These return the certificates that the workstation trusts, and that of the new CA.
+  std::string ReadTrusted() const { return ReadOrEmpty(current_path()); }
+  std::string ReadNew() const { return ReadOrEmpty(next_ / (name_ + "-ca.pem")); }
+
+  // Makes the workstation trust these CAs too, until Finish is called.
+  Status Trust(const std::string& authorities) const;
   // Creates the new CA, and makes the workstation's files trust it too.
   Status Begin() const;
   // Call it once every machine trusts the new CA of the nodes.
@@ -30,18 +40,20 @@ class CaReplacement {
   // The keys are new too, since a thief could use any certificate for an old one.
   Result<CredentialTexts> PlanKeys(const Manifest& manifest, const Machine& machine,
                                    const MachineCertificates& current) const;
-  // Returns the files for the global tier that a machine of the region has after this step, from 1
-  // to 3. They are also put into its folder. The CA must be the global cluster's.
+  // Returns the files for the global tier that a machine of the region gets, which trusts `current`
+  // so far. They are also put into its folder. The CA must be the global cluster's.
   Result<CredentialTexts> PlanTierFiles(const AdminFolder& region, const Machine& machine,
-                                        std::uint64_t step) const;
+                                        const std::string& current, bool has_new_keys,
+                                        bool keeps_old) const;
   // Whether the machine's certificate for the API is from a CA that is being replaced.
   bool HasOldApiCertificate(const std::string& chain) const;
+  // Whether that holds for the machine, or for its folder although the machine has a new one.
+  bool NeedsApiKeys(const Machine& machine, const MachineCertificates& current) const;
 
   // Puts the new CA in the place of the old one, which the workstation's files no longer trust.
   Status Finish() const;
 
  private:
-  std::string ReadNew() const { return ReadOrEmpty(next_ / (name_ + "-ca.pem")); }
   // Returns the CAs that are being replaced, which never include one of the user.
   std::string ReadOld() const;
   Path current_path() const { return folder_.root() / "ca" / (name_ + "-ca.pem"); }

@@ -24,19 +24,6 @@ bool IsPlainName(std::string name) {
   return IsNodeName(name) && name[0] != '.' && name[0] != '-';
 }
 
-Status CheckMachines(const Machines& machines) {
-  if (FindMachine(machines, kAdminName) != nullptr) {
-    return InvalidArgument("--nodes", "another name, as in NAME=HOST",
-                           "a machine cannot be named admin, which is the administrator's folder");
-  }
-  const auto local = std::find_if(machines.begin(), machines.end(), IsOnLoopback);
-  if (local != machines.end() && !std::all_of(machines.begin(), machines.end(), IsOnLoopback)) {
-    return InvalidArgument("--nodes", "loopback addresses for all machines or for none",
-                           "the other machines cannot reach " + local->host);
-  }
-  return {};
-}
-
 Status CheckIdentity(const ClientIdentity& identity) {
   if (!IsPlainName(identity.name) || identity.name == "anonymous") {
     return InvalidArgument("identity", kNameLimit,
@@ -62,6 +49,19 @@ bool IsOnLoopback(const Machine& machine) {
   return net::IsLoopback(machine.Address(Port::kClients));
 }
 
+Status CheckMachines(const Machines& machines) {
+  if (FindMachine(machines, kAdminName) != nullptr) {
+    return InvalidArgument("--nodes", "another name, as in NAME=HOST",
+                           "a machine cannot be named admin, which is the administrator's folder");
+  }
+  const auto local = std::find_if(machines.begin(), machines.end(), IsOnLoopback);
+  if (local != machines.end() && !std::all_of(machines.begin(), machines.end(), IsOnLoopback)) {
+    return InvalidArgument("--nodes", "loopback addresses for all machines or for none",
+                           "the other machines cannot reach " + local->host);
+  }
+  return {};
+}
+
 Status CheckManifest(const Manifest& manifest) {
   if (manifest.days == 0 || manifest.days > kAuthorityDays) {
     return InvalidArgument("--days", fmt::format("1 to {}", kAuthorityDays),
@@ -82,6 +82,16 @@ Status CheckManifest(const Manifest& manifest) {
     HF_RETURN_IF_ERROR(CheckIdentity(identity));
   }
   return CheckMachines(manifest.machines);
+}
+
+Manifest CreateLike(const Manifest& model, const std::string& region) {
+  Manifest manifest;
+  manifest.region = region;
+  manifest.days = model.days;
+  manifest.round_trip = model.round_trip;
+  manifest.aliases = manifest.is_global() ? std::vector<std::string>() : model.aliases;
+  manifest.identities = model.identities;
+  return manifest;
 }
 
 void SetIdentity(Manifest& manifest, ClientIdentity identity) {

@@ -46,8 +46,12 @@ struct Manifest {
 // The CAs are valid for this long, and so no certificate is valid for longer.
 inline constexpr std::uint64_t kAuthorityDays = 3650;
 
-// An error names the flag of `holdfast cluster init` that sets the value.
+// An error of these two names the flag of `holdfast cluster init` that sets the value.
+Status CheckMachines(const Machines& machines);
 Status CheckManifest(const Manifest& manifest);
+
+// Returns the manifest of a new cluster, without machines, that has the identities of `model`.
+Manifest CreateLike(const Manifest& model, const std::string& region);
 
 // Adds the identity, or replaces the one with its name.
 void SetIdentity(Manifest& manifest, ClientIdentity identity);

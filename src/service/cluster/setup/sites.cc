@@ -10,6 +10,8 @@
 #include "common/base/errors.h"
 #include "common/base/names.h"
 #include "common/base/status_macros.h"
+#include "service/core/checks.h"
+#include "service/core/domains/topology.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -63,6 +65,16 @@ Machines VotersOn(Machines machines) {
 const Manifest* Sites::FindRegion(const std::string& name) const {
   const auto found = std::ranges::find(regions, name, &Manifest::region);
   return found == regions.end() ? nullptr : &*found;
+}
+
+Manifest Sites::SetRegion(const std::string& name, const Machines& machines) {
+  if (FindRegion(name) == nullptr) {
+    regions.push_back(CreateLike(regions.empty() ? global : regions.front(), name));
+  }
+  Manifest& region = *std::ranges::find(regions, name, &Manifest::region);
+  region.machines = machines;
+  Link();
+  return region;
 }
 
 std::string Sites::SiteOf(const Machine& voter) const {
@@ -140,6 +152,7 @@ Status Sites::Check() const {
     return InvalidArgument("--round-trip", fmt::format("1ms to {}ms", ToMillis(kRoundTripMax)),
                            "regions need the longest round trip between any two of their sites");
   }
+  HF_RETURN_IF_ERROR(core::CheckRange(regions.size(), 1, core::kRegionsMax, "--region"));
   std::set<std::string> used;
   for (const Manifest& region : regions) {
     HF_RETURN_IF_ERROR(names::ValidateLabel(region.region, "--region"));

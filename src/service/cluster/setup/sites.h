@@ -26,6 +26,8 @@ struct Sites {
 
   // Returns null if there is no such region.
   const Manifest* FindRegion(const std::string& name) const;
+  // Gives a region these machines. A new one is like the first. Returns its manifest.
+  Manifest SetRegion(const std::string& name, const Machines& machines);
   // Returns the region that has a machine of this name. Any other voter is a site of its own.
   std::string SiteOf(const Machine& voter) const;
 
