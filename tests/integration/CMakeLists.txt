@@ -18,7 +18,7 @@ holdfast_test(holdfast_integration_signals_test
   DEPS server_fixture
   LABELS integration threaded)
 holdfast_test(holdfast_integration_library_test
-  SOURCES central_pools_test.cc library_test.cc profile_test.cc verify_test.cc
+  SOURCES backup_download_test.cc central_pools_test.cc library_test.cc profile_test.cc verify_test.cc
   DEPS client process server_fixture verify
   LABELS integration threaded)
 holdfast_test(holdfast_integration_etcd_test

@@ -13,11 +13,11 @@ namespace holdfast::client {
 namespace {
 
 std::optional<Transport::Event> TakeEvent(StreamInbox& inbox, const std::stop_token& stop,
-                                          const std::optional<StreamLimits>& limits) {
+                                          std::optional<Duration> wait) {
   std::unique_lock lock(inbox.mutex);
   const auto has_event = [&] { return !inbox.events.empty(); };
-  if (limits.has_value() ? !inbox.changed.wait_for(lock, stop, limits->silence, has_event)
-                         : !inbox.changed.wait(lock, stop, has_event)) {
+  if (wait.has_value() ? !inbox.changed.wait_for(lock, stop, *wait, has_event)
+                       : !inbox.changed.wait(lock, stop, has_event)) {
     return std::nullopt;
   }
   Transport::Event event = std::move(inbox.events.front());
@@ -41,8 +41,8 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
                     Duration timeout, const std::stop_token& stop,
                     std::optional<StreamLimits> limits) {
   StreamRetry retry(runner.shared());  // Only the background thread uses it.
-  BootTime started = runner.Now();
-  bool worked = false;
+  const std::size_t endpoints = OnThread(runner, [&] { return runner.shared().endpoints.count(); });
+  StreamDeadline deadline(timeout, limits, endpoints, runner.Now());
   while (true) {
     const auto inbox = std::make_shared<StreamInbox>();
     const RawRequest request = make();
@@ -52,9 +52,9 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
       return runner.OpenStream(retry.home().empty() ? endpoint : runner.Learn(retry.home()),
                                request, inbox);
     });
-    auto event = TakeEvent(*inbox, stop, limits);
+    auto event = TakeEvent(*inbox, stop, deadline.MessageWait());
     while (event.has_value() && event->kind == Transport::Event::Kind::kMessage) {
-      worked = true;
+      deadline.OnMessage();
       const Result<bool> more = on_message(event->body);
       if (!more.ok() || !*more) {
         OnThread(runner, [&] { runner.CloseStream(stream); });
@@ -64,23 +64,21 @@ Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
         retry.OnMessage();
         runner.ReadStream(stream);
       });
-      event = TakeEvent(*inbox, stop, limits);
+      event = TakeEvent(*inbox, stop, deadline.MessageWait());
     }
     if (!event.has_value()) {
       OnThread(runner, [&] { runner.CloseStream(stream); });
       if (stop.stop_requested()) {
         return {};
       }
-      event.emplace().failure.message = "the server has stopped sending";
+      event.emplace().failure.message = "the server has sent nothing for too long";
     }
     const Failure failure = Classify(event->failure);
-    if (limits.has_value() && std::exchange(worked, false)) {
-      started = runner.Now();
-      timeout = limits->restarts-- > 0 ? timeout : Duration::zero();
+    auto next = OnThread(runner, [&] { return retry.OnEnd(endpoint, failure, runner.Now()); });
+    if (next.has_value()) {
+      next = deadline.OnEnd(failure, runner.Now(), *next);
     }
-    const auto next =
-        OnThread(runner, [&] { return retry.OnEnd(endpoint, failure, runner.Now()); });
-    if (!next.has_value() || (!worked && *next - started >= timeout)) {
+    if (!next.has_value()) {
       Error error = failure.error;
       if (error.code == ErrorCode::kUnknownOutcome) {
         error.code = ErrorCode::kUnavailable;  // A stream changes nothing.

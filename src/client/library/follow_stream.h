@@ -9,19 +9,14 @@
 
 #include "client/library/machine.h"
 #include "client/library/runner.h"
+#include "client/library/stream_deadline.h"
 #include "common/base/time.h"
 #include "holdfast/result.h"
 
 namespace holdfast::client {
 
-// Without these limits, a stream that has worked once is opened again forever.
-struct StreamLimits {
-  int restarts = 0;  // How often it may break after a message. Each time, the timeout starts again.
-  Duration silence{};  // It counts as broken after this long without a message.
-};
-
 // `make` builds the request each time the stream is opened. `on_message` returns whether to
-// continue, and an error from it ends the stream. The first message must arrive within `timeout`. A
+// continue, and an error from it ends the stream. StreamDeadline explains `timeout` and `limits`. A
 // requested stop is not an error.
 Status FollowStream(Runner& runner, const std::function<RawRequest()>& make,
                     const std::function<Result<bool>(const std::string&)>& on_message,

@@ -96,7 +96,9 @@ BackupSender::~BackupSender() {
 Result<std::unique_ptr<BackupDownload>> BackupSender::Begin(std::function<void()> wake) {
   const std::lock_guard lock(mutex_);
   if (newest_ != nullptr && !newest_->is_over) {
-    return UnavailableError("this node is busy with another backup; retry later");
+    // The field tells a client that its turn will come, so that it goes on trying.
+    return Error{ErrorCode::kUnavailable, "this node is busy with another backup; retry later",
+                 "backups", "1 at a time"};
   }
   newest_ = std::make_shared<Channel>();
   newest_->wake = std::move(wake);
