@@ -323,6 +323,7 @@ TEST_F(RegionFaults, RegionWithANewLogBeginsAboveItsOldCeiling) {
 class RegionWithANewLog : public RegionsTest {
  protected:
   // Returns how far the first token of a name without a dot is above the last one of the lost log.
+  // An administrator lifts the block as soon as there is one.
   std::int64_t LocalTokenStepAcrossTheLoss() {
     StartRegions();
     sim().Kill(kA);
@@ -335,16 +336,41 @@ class RegionWithANewLog : public RegionsTest {
     sim().Start(kB);
     std::optional<core::Granted> first;
     for (const BootTime end = Now() + Seconds(20); !first.has_value() && Now() < end;) {
+      sim().Call(kB, core::Command{"admin", "", core::LiftBlock{{}, "all clients have stopped"}});
       first = Do<core::Granted>(kB, Lock("default"));
       RunFor(Millis(1));
     }
     EXPECT_TRUE(first.has_value());
     return static_cast<std::int64_t>(first.value_or(core::Granted{}).token - before);
   }
+
+  // Returns whether a new log grants a lock that the lost one has just granted for ten minutes.
+  bool GrantsAHeldLockAgain() {
+    StartRegions();
+    core::Command lock = Lock("default", "ledger");
+    std::get<core::Acquire>(lock.body).ttl = Seconds(600);
+    EXPECT_TRUE(Do<core::Granted>(kB, lock).has_value());
+    sim().Kill(kB);
+    sim().LoseLog(kB);
+    sim().Start(kB);
+    RunFor(2 * kValidity);
+    EXPECT_EQ(Steer(kB, SteerCommand(SteerVerb::kRecover)).result, SteerResult::kDone);
+    return Do<core::Granted>(kB, Lock("default", "ledger")).has_value();
+  }
 };
 
 TEST_F(RegionWithANewLog, GrantsLocalNamesOnlyAboveTheCeilings) {
   EXPECT_GT(LocalTokenStepAcrossTheLoss(), 0);
+}
+
+TEST_F(RegionWithANewLog, BlocksLocalNamesWhileTheLostLeasesCanRun) {
+  EXPECT_FALSE(GrantsAHeldLockAgain());
+  EXPECT_TRUE(Do<core::Granted>(kA, Lock("default")).has_value()) << "a new name is not blocked";
+}
+
+TEST_F(RegionWithANewLog, GivesALockTwoHoldersIfItSkipsTheBlock) {
+  const PlantBug bug(Bug::kNewLogSkipsBlock);
+  EXPECT_TRUE(GrantsAHeldLockAgain());
 }
 
 TEST_F(RegionWithANewLog, RepeatsLocalTokensIfItIgnoresTheCeilings) {
@@ -361,6 +387,9 @@ TEST_F(RegionFaults, NameThatIsTakenTwiceServesNothingAndDisturbsNobody) {
       ErrorOf(kC, Lock("eu.fenced")).message.find("another cluster is registered as region a"),
       std::string::npos);
   EXPECT_EQ(Steer(kC, SteerCommand(SteerVerb::kRecover)).result, SteerResult::kRefused);
+  // It cannot tell whether it replaces the other cluster, so an administrator must say so.
+  EXPECT_EQ(TokenOf(kC, "default"), 0U);
+  EXPECT_TRUE(Do<core::BlockLifted>(kC, {"admin", "", core::LiftBlock{{}, "a wrong name"}}));
   EXPECT_GT(TokenOf(kC, "default"), 0U);
   EXPECT_EQ(sim().ServedEpoch(kA, "eu"), 1U);
 }

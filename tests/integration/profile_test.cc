@@ -44,5 +44,33 @@ TEST_F(ProfileTest, AClientFollowsARotationAndNeverFallsBackToPlainText) {
   EXPECT_EQ(application->WhoAmI()->principal, "app");
 }
 
+TEST_F(ProfileTest, ALongListOfRevocationsIsCopiedAndLocksAClientOut) {
+  const std::string root = auth::CreateToken();
+  const std::string leaked = auth::CreateToken();
+  config().identities = {{"root", auth::Role::kAdmin, {Sha256Of(root)}, {}, {}, {}}};
+  Start();
+  Write("endpoints", server().address());
+  Write("tls", "off");
+  Write("token", root);
+  const auto admin = Client::CreateFromProfile(folder()).value();
+  const auto added = admin->AddIdentity({.name = "app", .token_sha256 = Sha256Of(leaked)});
+  ASSERT_TRUE(added.ok() && added->identity.changed_at.has_value());
+
+  // The list needs several requests and pages. A token in the configuration file stays valid.
+  std::vector<std::string> hashes{Sha256Of(root), Sha256Of(leaked)};
+  for (int number = 0; number < 2100; ++number) {
+    hashes.push_back(Sha256Of(std::to_string(number)));
+  }
+  ASSERT_TRUE(admin->RevokeTokens(hashes, "copied from another region").ok());
+  EXPECT_EQ(admin->ListRevokedTokens().value(), hashes);
+  EXPECT_EQ(admin->ListRevokedTokens(hashes.back()).value(), std::vector{hashes.back()});
+  EXPECT_EQ(admin->ListIdentities("app", false, {})->rows.at(0).changed_at,
+            added->identity.changed_at);
+  EXPECT_EQ(admin->RevokeTokens({"abc"}, {}).error().field, "sha256");
+  Write("token", leaked);
+  EXPECT_EQ(Client::CreateFromProfile(folder()).value()->WhoAmI().error().code,
+            ErrorCode::kUnauthenticated);
+}
+
 }  // namespace
 }  // namespace holdfast::client

@@ -51,6 +51,9 @@ Message MessageWithRights(const IdentityRequest& request) {
 IdentityInfo IdentityOf(const v1::Identity& from, bool in_file) {
   IdentityInfo info{{}, from.scripts(), from.any_address(), {}, from.removed(), in_file};
   info.caller.principal = from.name();
+  if (from.has_changed_at()) {
+    info.changed_at = TimeOf(from.changed_at());
+  }
   if (const auto index = static_cast<std::size_t>(from.role()) - 1; index < kRoleNames.size()) {
     info.caller.role = kRoleNames[index];
   }
@@ -87,6 +90,23 @@ Result<SearchPage<IdentityInfo>> DecodeIdentities(std::string_view body) {
     page.rows.push_back(IdentityOf(identity, /*in_file=*/false));
   }
   return page;
+}
+
+Result<bool> DecodeTokensRevoked(std::string_view body) {
+  v1::RevokeTokensResponse from;
+  if (!Parse(body, from)) {
+    return Unreadable("RevokeTokens");
+  }
+  return from.changed();
+}
+
+Result<SearchPage<std::string>> DecodeRevokedTokens(std::string_view body) {
+  v1::ListRevokedTokensResponse from;
+  if (!Parse(body, from)) {
+    return Unreadable("ListRevokedTokens");
+  }
+  return SearchPage<std::string>{{from.sha256().begin(), from.sha256().end()},
+                                 from.next_page_token()};
 }
 
 }  // namespace
@@ -159,6 +179,37 @@ Result<SearchPage<IdentityInfo>> Client::ListIdentities(const std::string& prefi
   message.set_page_token(page_token);
   return impl_->Ask(Repeat::kRead, Raw("/holdfast.v1.Identities/ListIdentities", message),
                     DecodeIdentities);
+}
+
+Result<std::vector<std::string>> Client::ListRevokedTokens(const std::string& prefix) {
+  v1::ListRevokedTokensRequest message;
+  message.set_prefix(prefix);
+  std::vector<std::string> hashes;
+  do {
+    const RawRequest request = Raw("/holdfast.v1.Identities/ListRevokedTokens", message);
+    HF_ASSIGN_OR_RETURN(const SearchPage<std::string> page,
+                        impl_->Ask(Repeat::kRead, request, DecodeRevokedTokens));
+    hashes.insert(hashes.end(), page.rows.begin(), page.rows.end());
+    message.set_page_token(page.next_page_token);
+  } while (!message.page_token().empty());
+  return hashes;
+}
+
+// Even an empty list makes one request, so the result always tells whether the service has the
+// call.
+Status Client::RevokeTokens(const std::vector<std::string>& sha256, const std::string& reason) {
+  constexpr std::ptrdiff_t kHashesPerRequest = 512;
+  v1::RevokeTokensRequest message;
+  message.set_reason(reason);
+  auto next = sha256.begin();
+  do {
+    const auto end = next + std::min(kHashesPerRequest, sha256.end() - next);
+    message.mutable_sha256()->Assign(next, end);
+    const RawRequest request = Raw("/holdfast.v1.Identities/RevokeTokens", message);
+    HF_RETURN_IF_ERROR(impl_->Ask(Repeat::kIdempotent, request, DecodeTokensRevoked));
+    next = end;
+  } while (next != sha256.end());
+  return {};
 }
 
 }  // namespace holdfast::client

@@ -114,6 +114,7 @@ Result<DetailedRegionsStatus> DecodeDetailedRegions(std::string_view body) {
     to.voters.push_back(
         {voter.endpoint(), voter.answers(), voter.leads(), voter.version(), voter.problem()});
   }
+  to.global_endpoints.assign(from.global_endpoints().begin(), from.global_endpoints().end());
   for (const v1::DomainMove& move : from.moves()) {
     to.moves.push_back({move.domain(), move.epoch(), move.cause(), move.from_region(),
                         move.to_region(), TimeOf(move.at())});

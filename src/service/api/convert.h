@@ -149,13 +149,17 @@ extern const Verb<v1::ListHotResourcesRequest, v1::ListHotResourcesResponse> kLi
 // Writes who is known by gossip. Any thread.
 using MemberList = std::function<void(v1::ListMembersResponse&)>;
 
+// Returns the endpoints of the global cluster's API. Any thread may call it.
+using GlobalEndpoints = std::function<std::vector<std::string>()>;
+
 // What only the server knows, for the answers of some verbs.
 struct Surroundings {
   engine::Runner& runner;
   Clock& clock;
   const observe::Telemetry& telemetry;
   quota::CoordinatorThread& quota;
-  const MemberList& members;  // empty: it does not gossip
+  const MemberList& members;                // empty: it does not gossip
+  const GlobalEndpoints& global_endpoints;  // It is empty unless the tier is a global cluster.
   const auth::Directory& identities;
   bool is_agent = false;
   bool has_audit_log = false;

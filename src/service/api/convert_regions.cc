@@ -199,9 +199,13 @@ void Prepare(const Surroundings& server, const Caller& caller,
   }
 }
 
-void Complete(const Surroundings& /*server*/, const Caller& caller,
+void Complete(const Surroundings& server, const Caller& caller,
               const v1::DescribeRegionsRequest& /*request*/,
               v1::DescribeRegionsResponse& response) {
+  if (server.global_endpoints) {
+    const std::vector<std::string> endpoints = server.global_endpoints();
+    response.mutable_global_endpoints()->Assign(endpoints.begin(), endpoints.end());
+  }
   for (v1::DomainStatus& domain : *response.mutable_domains()) {
     auto& rows = *domain.mutable_namespaces();
     rows.erase(std::remove_if(rows.begin(), rows.end(),

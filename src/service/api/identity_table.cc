@@ -47,6 +47,12 @@ void ReadRights(const Request& request, FieldReader& reader, core::RightsPatch& 
   }
 }
 
+auth::TokenHash ReadTokenHash(const std::string& text, const char* field, FieldReader& reader) {
+  const std::optional<auth::TokenHash> hash = auth::ParseTokenHash(text);
+  reader.Require(hash.has_value(), field, "64 hexadecimal digits", "is not a SHA-256 hash");
+  return hash.value_or(auth::TokenHash{});
+}
+
 template <typename Request>
 void ReadToken(const Request& request, FieldReader& reader, core::ChangeIdentity& change) {
   if (!request.token().empty()) {
@@ -55,10 +61,7 @@ void ReadToken(const Request& request, FieldReader& reader, core::ChangeIdentity
     reader.Require(auth::IsToken(request.token()), "token", auth::kTokenRule, "is not valid");
     change.tokens = {auth::HashOfToken(request.token())};
   } else if (!request.token_sha256().empty()) {
-    const std::optional<auth::TokenHash> hash = auth::ParseTokenHash(request.token_sha256());
-    reader.Require(hash.has_value(), "token_sha256", "64 hexadecimal digits",
-                   "is not a SHA-256 hash");
-    change.tokens = {hash.value_or(auth::TokenHash{})};
+    change.tokens = {ReadTokenHash(request.token_sha256(), "token_sha256", reader)};
   }
 }
 
@@ -206,6 +209,59 @@ Status WriteListIdentities(const v1::ListIdentitiesRequest& /*request*/, engine:
   return {};
 }
 
+Result<EngineRequest> ReadRevokeTokens(v1::RevokeTokensRequest& request,
+                                       const std::string& principal) {
+  FieldReader reader;
+  core::ChangeIdentity change{
+      .action = IdentityAction::kRevokeTokens, .name = {}, .reason = request.reason()};
+  static_assert(core::kTokensPerRevocationMax == 512, "the error and the API name the limit");
+  reader.Require(std::cmp_less_equal(request.sha256_size(), core::kTokensPerRevocationMax),
+                 "sha256", "at most 512 hashes", "has too many hashes");
+  for (const std::string& text : request.sha256()) {
+    change.tokens.push_back(ReadTokenHash(text, "sha256", reader));
+  }
+  return reader.Finish(core::Command{principal, "", std::move(change)});
+}
+
+Status WriteRevokeTokens(const v1::RevokeTokensRequest& /*request*/, engine::Reply& reply,
+                         v1::RevokeTokensResponse& response) {
+  HF_ASSIGN_OR_RETURN(const core::IdentityChanged* changed,
+                      OutcomeOf<core::IdentityChanged>(reply, "", "RevokeTokens"));
+  response.set_changed(changed->result == IdentityResult::kChanged);
+  return {};
+}
+
+Result<EngineRequest> ReadListRevokedTokens(v1::ListRevokedTokensRequest& request,
+                                            const std::string& /*principal*/) {
+  FieldReader reader;
+  core::ListRevokedTokens query{.prefix = absl::AsciiStrToLower(request.prefix())};
+  if (!request.page_token().empty()) {
+    query.first = ReadTokenHash(request.page_token(), "page_token", reader);
+  }
+  return reader.Finish(core::Query(std::move(query)));
+}
+
+Status WriteListRevokedTokens(const v1::ListRevokedTokensRequest& /*request*/, engine::Reply& reply,
+                              v1::ListRevokedTokensResponse& response) {
+  HF_ASSIGN_OR_RETURN(const core::RevokedTokensView* view,
+                      ViewOf<core::RevokedTokensView>(reply, "", "ListRevokedTokens"));
+  if (!view->supported) {
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("list_revoked_tokens needs feature level {}, which the service "
+                             "reaches when its upgrade is complete",
+                             core::kCopiedRevocationsLevel),
+                 "level",
+                 {}};
+  }
+  for (const auth::TokenHash& token : view->tokens) {
+    response.add_sha256(auth::FormatTokenHash(token));
+  }
+  if (view->next.has_value()) {
+    response.set_next_page_token(auth::FormatTokenHash(*view->next));
+  }
+  return {};
+}
+
 void AddFileIdentities(const Surroundings& server, const Caller& /*caller*/,
                        const google::protobuf::Message& request,
                        google::protobuf::Message& response) {
@@ -242,6 +298,10 @@ constexpr auto kRevokeToken =
     IdentityVerb<IdentityAction::kRevokeToken, v1::RevokeTokenRequest>("RevokeToken");
 constexpr Verb<v1::ListIdentitiesRequest, v1::ListIdentitiesResponse> kListIdentities{
     "ListIdentities", Access::kAdmin, ReadListIdentities, WriteListIdentities};
+constexpr Verb<v1::RevokeTokensRequest, v1::RevokeTokensResponse> kRevokeTokens{
+    "RevokeTokens", Access::kAdmin, ReadRevokeTokens, WriteRevokeTokens};
+constexpr Verb<v1::ListRevokedTokensRequest, v1::ListRevokedTokensResponse> kListRevokedTokens{
+    "ListRevokedTokens", Access::kAdmin, ReadListRevokedTokens, WriteListRevokedTokens};
 
 Row IdentityRow(const AnyVerb& verb, const char* rpc, const char* path,
                 Http methods = Http::kPost) {
@@ -269,6 +329,10 @@ std::vector<Row> IdentityTable() {
                   "/v1/identities/revoke-token"),
       IdentityRow(list, "holdfast.v1.Identities.ListIdentities", "/v1/identities",
                   Http::kGetOrPost),
+      IdentityRow(AnyVerbOf<kRevokeTokens>(), "holdfast.v1.Identities.RevokeTokens",
+                  "/v1/identities/revoke-tokens"),
+      IdentityRow(AnyVerbOf<kListRevokedTokens>(), "holdfast.v1.Identities.ListRevokedTokens",
+                  "/v1/identities/revoked-tokens", Http::kGetOrPost),
   };
 }
 

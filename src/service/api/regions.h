@@ -25,7 +25,8 @@ extern const Verb<v1::AliasNamespaceRequest, v1::NamespaceResponse> kAliasNamesp
 void Prepare(const Surroundings& server, const Caller& caller,
              const v1::SteerRegionsRequest& request, EngineRequest& engine_request);
 
-// Removes the namespaces and aliases that the caller may not use from the response.
+// Adds the endpoints of the global cluster, and removes the namespaces and aliases that the caller
+// may not use.
 void Complete(const Surroundings& server, const Caller& caller,
               const v1::DescribeRegionsRequest& request, v1::DescribeRegionsResponse& response);
 

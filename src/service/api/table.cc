@@ -33,11 +33,11 @@ const std::vector<Row>& Table() {
 }
 
 bool IsAboutNode(std::string_view verb) {
-  static constexpr std::array<std::string_view, 18> kVerbs{
+  static constexpr std::array<std::string_view, 20> kVerbs{
       "StepDown",    "RemoveNode",  "ListHotResources", "Listen",         "WhoAmI",
       "SearchLocks", "ListWaits",   "ListSessions",     "GetActivity",    "ListLeaderChanges",
       "Backup",      "AddIdentity", "SetIdentity",      "RemoveIdentity", "ImportIdentity",
-      "AddToken",    "RevokeToken", "ListIdentities"};
+      "AddToken",    "RevokeToken", "ListIdentities",   "RevokeTokens",   "ListRevokedTokens"};
   return std::find(kVerbs.begin(), kVerbs.end(), verb) != kVerbs.end();
 }
 

@@ -90,9 +90,9 @@ TEST(ApiTable, EveryCommandAndQueryHasAVerb) {
   [&]<typename... Any>(core::Types<Any...> /*queries*/) {
     ((Any::kFacts.nodes_only ? void() : expect(Any::kFacts.name)), ...);
   }(core::Messages::Queries{});
-  for (const char* name :
-       {"campaign", "create_namespace", "set_namespace", "delete_namespace", "add_identity",
-        "set_identity", "import_identity", "remove_identity", "add_token", "revoke_token"}) {
+  for (const char* name : {"campaign", "create_namespace", "set_namespace", "delete_namespace",
+                           "add_identity", "set_identity", "import_identity", "remove_identity",
+                           "add_token", "revoke_token", "revoke_tokens"}) {
     expect(name);
   }
 }

@@ -247,6 +247,22 @@ RunForgotten Machine::Run(Context& context, const Origin& from, const ForgetRun&
   return outcome;
 }
 
+Done Machine::Run(Context& context, const Origin& from, const RaiseTokens& command) {
+  if (command.block != BlockTimes{}) {
+    parts().recovery.Begin(context.now, {.namespaces = {}, .others = command.block});
+  }
+  return parts().domains.Run(context, from, command);
+}
+
+// The list is offered only together with the command that takes it, so that an administrator's
+// tool learns from either call whether it can copy revocations.
+RevokedTokensView Machine::Answer(const Look& look, const ListRevokedTokens& query) const {
+  if (!StoresCopiedRevocations(feature_level_)) {
+    return {.supported = false};
+  }
+  return parts().identities.Answer(look, query);
+}
+
 RegionsView Machine::Answer(const Look& look, const DescribeRegions& query) const {
   RegionsView view = parts().domains.Answer(look, query);
   if (!FollowsOldRule(OldRule::kRunsEndWithEpoch, feature_level_)) {
@@ -346,17 +362,21 @@ BeginRecovery Machine::PlanRecovery(const RecoverySettings& settings) const {
   return promises.Plan(settings);
 }
 
-Id128 Machine::DigestRestoreNeeds() const {
+BeginRecovery Machine::PlanRecoveryFromLimits() const {
   // A lease, a session or an agent's quota was within these limits when it was granted.
   Promises promises;
   parts().namespaces.AddPromises(promises);
   parts().keys.AddPromises(promises);
   parts().quota.AddPromisesOfSpecs(promises);
+  return promises.Plan({});
+}
+
+Id128 Machine::DigestRestoreNeeds() const {
   ByteWriter bytes;
   ArchiveWriter writer(bytes);
   // After a total loss, the name of the region shows where a backup belongs.
-  writer(promises.Plan({}), identities().revision(), identities().last_revoked_file_token(),
-         domains().region());
+  writer(PlanRecoveryFromLimits(), identities().revision(), identities().last_revoked_token(),
+         identities().last_revoked_file_token(), domains().region());
   return Hash128(bytes.bytes());
 }
 

@@ -62,6 +62,9 @@ class Machine {
   // The command that begins a recovery from this state. Each namespace is blocked for the longest
   // time for which a client could still rely on a promise that this state does not know. Slow.
   BeginRecovery PlanRecovery(const RecoverySettings& settings) const;
+  // The same from the policies and pools alone. It need not visit every lease, but misses those
+  // that were granted before a limit was lowered.
+  BeginRecovery PlanRecoveryFromLimits() const;
   // Returns a digest that changes with everything that makes an earlier backup unsafe to restore:
   // the identities, and the limits on leases. Its cost does not depend on the locks and sessions.
   Id128 DigestRestoreNeeds() const;
@@ -119,10 +122,12 @@ class Machine {
   Done Run(Context& context, const Origin& from, const RecoverState& command);
   Done Run(Context& context, const Origin& from, const BeginRecovery& command);
   CountsView Answer(const Look& look, const GetCounts& query) const;
+  RevokedTokensView Answer(const Look& look, const ListRevokedTokens& query) const;
   static StepDownView Answer(const Look& look, const StepDown& query);
   // Each of these concerns two parts.
   NamespaceChanged Run(Context& context, const Origin& from, const ChangeNamespace& command);
   RunForgotten Run(Context& context, const Origin& from, const ForgetRun& command);
+  Done Run(Context& context, const Origin& from, const RaiseTokens& command);
   ResourceView Answer(const Look& look, const Describe& query) const;
   RegionsView Answer(const Look& look, const DescribeRegions& query) const;
   void Trace(const Applied& out);

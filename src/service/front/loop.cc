@@ -35,9 +35,9 @@ std::size_t ReservationFor(const engine::Request& request) {
   const auto is_one_of = [query]<typename... Lists>(core::Types<Lists...> /*lists*/) {
     return (std::holds_alternative<Lists>(*query) || ...);
   };
-  using Pages =
-      core::Types<core::List, core::ListNamespaces, core::ListPools, core::ListCentralPools,
-                  core::ListKeyUsage, core::ListBlocks, core::ListIdentities, core::ListRuns>;
+  using Pages = core::Types<core::List, core::ListNamespaces, core::ListPools,
+                            core::ListCentralPools, core::ListKeyUsage, core::ListBlocks,
+                            core::ListIdentities, core::ListRevokedTokens, core::ListRuns>;
   return is_one_of(core::Joined<Pages, core::InspectionMessages::Queries>{}) ? kPageBytes : 0;
 }
 
@@ -432,6 +432,7 @@ api::Surroundings Loop::surroundings(Traffic traffic) {
           .telemetry = *options_.telemetry,
           .quota = *options_.quota,
           .members = options_.members,
+          .global_endpoints = options_.global_endpoints,
           .identities = authenticator_.directory(),
           .is_agent = options_.agent_hooks != nullptr,
           .has_audit_log = audit_ != nullptr,

@@ -63,6 +63,7 @@ struct LoopOptions {
   observe::Telemetry* telemetry = nullptr;
   quota::CoordinatorThread* quota = nullptr;
   api::MemberList members = {};
+  api::GlobalEndpoints global_endpoints = {};
   AgentHooks* agent_hooks = nullptr;  // of an agent; outlives the loop
   BackupSender* backups = nullptr;    // An agent has none.
   // The HTTP front sets these itself. The first sends what calls have written, and must touch no

@@ -21,6 +21,8 @@ struct Options {
   // region's nodes are published.
   std::vector<std::string> addresses;
   std::vector<std::string> client_addresses;
+  // The node's `failover_grace`, by which a change of leaders can lengthen a lease.
+  Duration failover_grace = Seconds(10);
 
   // Only tests change the remaining values.
 

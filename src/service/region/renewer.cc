@@ -8,6 +8,7 @@
 
 #include "common/base/check.h"
 #include "common/base/planted.h"
+#include "service/core/recovery/promises.h"
 
 namespace holdfast::region {
 namespace {
@@ -28,6 +29,40 @@ std::vector<std::string> AddressesToPublish(const std::vector<std::string>& conf
   return addresses;
 }
 
+// Returns the longest of the blocks that `plan` begins and of those that still run in the log. The
+// latter stand for the promises of an earlier log, which a second loss must not cut short.
+core::BlockTimes LongestPromise(const LocalRegion& local, const core::BeginRecovery& plan) {
+  core::BlockTimes longest = plan.others;
+  for (const core::NamespaceBlock& block : plan.namespaces) {
+    longest = core::Longer(longest, block.times);
+  }
+  longest.locks += local.options().failover_grace;
+  const core::Machine& machine = local.machine();
+  const auto left = std::get<core::BlocksView>(machine.Answer(core::ListBlocks{}, machine.now()));
+  longest = core::Longer(longest, left.others);
+  for (const core::NamespaceBlock& block : left.namespaces) {
+    if (core::DomainOf(block.name).empty()) {
+      longest = core::Longer(longest, block.times);
+    }
+  }
+  return longest;
+}
+
+// A lease keeps its TTL when a limit is lowered, so the recorded promise may shrink only after a
+// look at every lease. That takes long, and is done at few renewals.
+core::BlockTimes PromiseToRecord(const LocalRegion& local, const core::BlockTimes& recorded,
+                                 std::uint64_t renewal_number) {
+  constexpr std::uint64_t kRenewalsPerScan = 64;
+  const core::BlockTimes by_limits =
+      LongestPromise(local, local.machine().PlanRecoveryFromLimits());
+  const core::BlockTimes kept = core::Longer(recorded, by_limits);
+  const bool may_shrink = kept != by_limits && renewal_number % kRenewalsPerScan == 0;
+  if (may_shrink || recorded == core::BlockTimes{}) {
+    return LongestPromise(local, local.machine().PlanRecovery({}));
+  }
+  return kept;
+}
+
 }  // namespace
 
 void Renewer::AddRenewal(TierTxn& txn) const {
@@ -40,6 +75,7 @@ void Renewer::AddRenewal(TierTxn& txn) const {
                             ? std::max<etcd::Revision>(logged.revision, 0)
                             : 0;
   own.region.log_id = local_.log_id();
+  own.longest_promise = PromiseToRecord(local_, own.longest_promise, request_.renewal_number);
   for (const core::Region& region : logged.regions) {
     own.region.highest_region_seen = std::max(own.region.highest_region_seen, region.number);
   }

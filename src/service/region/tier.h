@@ -16,6 +16,7 @@
 
 #include "holdfast/result.h"
 #include "service/core/domains/topology.h"
+#include "service/core/recovery/messages.h"
 #include "service/replication/etcd_wire.h"
 
 namespace holdfast::region {
@@ -53,6 +54,9 @@ struct RegionRecord {
   bool removed = false;
   // Whether the region's AliasRecord is current. It is absent from records of earlier releases.
   bool aliases_recorded = false;
+  // For how long clients may rely on the local namespaces of this log after its loss. It is zero
+  // in the records of earlier releases, and in those that another region has rebuilt.
+  core::BlockTimes longest_promise = {};
 };
 
 struct DomainRecord {
@@ -180,6 +184,8 @@ template <typename A>
 void Archive(A& a, RegionRecord& r) {
   a(r.region, r.leader_epoch, r.renewal_number, r.logged_revision, r.removed);
   a.Later(r.aliases_recorded);
+  a.Later(r.longest_promise.locks);
+  a.Later(r.longest_promise.quota);
 }
 template <typename A>
 void Archive(A& a, DomainRecord& r) {

@@ -37,11 +37,24 @@ TEST_F(TierTest, RecordsKeepTheirStoredBytes) {
   EXPECT_EQ(hex(MetaRecord{1, {2}, 3, 4, Duration(5), 6, true}),
             "010200000000000000000000000000000003040a0601b55cfaab");
   EXPECT_EQ(hex(RegionRecord{region, 6, 7, 8, false, true}),
-            "01610203000000000000000000000000000000010405010170010163060710000166fb9225");
+            "01610203000000000000000000000000000000010405010170010163060710000100003ae2d572");
   EXPECT_EQ(hex(DomainRecord{domain, {{"eu", 2, "PROMOTION", "b", "a", {}}}}),
             "026575020301610401000162010001026575020950524f4d4f54494f4e016201610015294cda");
   EXPECT_EQ(hex(AliasRecord{{{"x", "eu.x", Duration(1), Duration(2)}}}),
             "0101780465752e780204c0bf8b6e");
+}
+
+TEST_F(TierTest, ARegionRecordOfTheLastReleaseHasNoPromise) {
+  etcd::KeyValue pair;
+  pair.key = prefix() + "/region/a";
+  pair.value = EncodeFields(Read().FindRegion("a")->region, std::uint64_t{6}, std::uint64_t{7},
+                            etcd::Revision{8}, /*removed=*/false, /*aliases_recorded=*/true);
+  pair.mod_revision = 1;
+  TierSnapshot tier;
+  ASSERT_TRUE(tier.Apply(prefix(), pair).ok());
+  ASSERT_NE(tier.FindRegion("a"), nullptr);
+  EXPECT_TRUE(tier.FindRegion("a")->aliases_recorded);
+  EXPECT_EQ(tier.FindRegion("a")->longest_promise, core::BlockTimes{});
 }
 
 TEST_F(TierTest, WrittenRecordsAreReadBackAndAliasesOnlyByTheirRegion) {

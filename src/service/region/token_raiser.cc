@@ -2,20 +2,30 @@
 
 #include <algorithm>
 
-#include "common/base/planted.h"
+#include "service/region/alias_state.h"
 
 namespace holdfast::region {
 
-// All ceilings count: a name that was an alias has seen the tokens of another region.
 void TokenRaiser::OnTierRead(const TierSnapshot& tier) {
-  const RegionRecord* own = tier.FindRegion(local_.name());
-  if (own == nullptr || own->region.log_id == local_.log_id() || local_.domains().HasTopology() ||
-      Planted(Bug::kNewLogIgnoresCeilings)) {
+  if (local_.domains().HasTopology()) {
     return;
   }
-  for (const auto& [name, stored] : tier.regions) {
-    floor_ = std::max(floor_, stored.record.region.ceiling);
-  }
+  const Succession read = PlanSuccession(tier, local_.name(), local_.log_id());
+  succession_ = {std::max(succession_.token_floor, read.token_floor),
+                 core::Longer(succession_.block, read.block)};
+}
+
+// The command makes the log show the loss, so a later leader does not begin the block again.
+bool TokenRaiser::IsBehind() const {
+  return local_.machine().last_token() < succession_.token_floor ||
+         (succession_.block != core::BlockTimes{} && !ShowsLostState(local_.domains()));
+}
+
+// A log that was recovered without any state shows the loss only by its running block.
+bool TokenRaiser::HasHadBlock() const {
+  const core::Machine& machine = local_.machine();
+  const auto blocks = std::get<core::BlocksView>(machine.Answer(core::ListBlocks{}, machine.now()));
+  return ShowsLostState(local_.domains()) || blocks.others.locks > Duration{};
 }
 
 // The log refuses the command until its feature level has risen, and a repetition does no harm.
@@ -23,7 +33,8 @@ void TokenRaiser::Advance(BootTime now) {
   constexpr Duration kRetryInterval = Millis(100);
   if (IsBehind() && now >= retry_at_) {
     retry_at_ = now + kRetryInterval;
-    client_.Propose({{}, {}, core::RaiseTokens{{}, floor_}}, {});
+    const core::BlockTimes block = HasHadBlock() ? core::BlockTimes{} : succession_.block;
+    client_.Propose({{}, {}, core::RaiseTokens{{}, succession_.token_floor, block}}, {});
   }
 }
 

@@ -1,10 +1,12 @@
 // Keeps fencing tokens increasing when a new log takes the place of a region's lost one (rule G12).
 // The lost log's tokens may have jumped above the clock, from which a new log starts. Only the
-// ceilings in the global tier say how far.
+// ceilings in the global tier say how far. The same command blocks the local namespaces of an empty
+// log until the lost one's leases have ended.
 #pragma once
 
 #include "service/region/internal_client.h"
 #include "service/region/local_region.h"
+#include "service/region/succession.h"
 #include "service/region/tier.h"
 
 namespace holdfast::region {
@@ -16,17 +18,20 @@ class TokenRaiser {
 
   // Takes a response of the tier.
   void OnTierRead(const TierSnapshot& tier);
-  // Raises the log's tokens if they are behind.
+  // Raises the log's tokens and begins its block, if it is behind.
   void Advance(BootTime now);
 
   // While this is true, the region must grant nothing. It must not replace its record in the tier
   // either, because that record tells the next leader that there was an earlier log.
-  bool IsBehind() const { return local_.machine().last_token() < floor_; }
+  bool IsBehind() const;
 
  private:
+  // Whether the log has had a block since the loss, from a restore or from an earlier command.
+  bool HasHadBlock() const;
+
   const LocalRegion& local_;
   InternalClient& client_;
-  core::Token floor_ = 0;
+  Succession succession_;
   BootTime retry_at_{};
 };
 

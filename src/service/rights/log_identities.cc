@@ -68,6 +68,11 @@ Status CheckAgainstFile(const Authenticator& authenticator, const core::ChangeId
   if (change.action == core::IdentityAction::kImport) {
     return CheckImport(authenticator.directory(), *files, change.name);
   }
+  // A revocation from another cluster must not fail as a whole over one token. A token in a file
+  // stays valid until it is deleted there.
+  if (change.action == core::IdentityAction::kRevokeTokens) {
+    return {};
+  }
   if (FindTable(*files, change.name) != nullptr) {
     return AlreadyExistsError("the identity " + change.name +
                               " is in the configuration file: change it there, or move it into the "

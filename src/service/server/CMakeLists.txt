@@ -6,5 +6,6 @@ holdfast_module(server
   DEPS api auth base console core engine etcd front gossip_transport grpc grpc_front http_front journal membership net
        observe peers process quota region replication resp_front rights settings storage tls
   LIBS absl::strings fmt::fmt
-  TESTS backup_folder_test.cc config_test.cc disk_space_test.cc drain_monitor_test.cc ttl_advice_test.cc)
+  TESTS backup_folder_test.cc config_test.cc disk_space_test.cc drain_monitor_test.cc
+        tier_connection_test.cc ttl_advice_test.cc)
 target_compile_definitions(holdfast_server PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")

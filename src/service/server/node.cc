@@ -160,6 +160,7 @@ Result<RegionSetup> RegionSetupOf(const Config& config) {
   setup.options.name = config.global_region;
   setup.options.prefix = config.global_prefix;
   setup.options.validity = config.global_validity;
+  setup.options.failover_grace = config.failover_grace;
   const int node_port = std::stoi(config.node_listen.substr(config.node_listen.rfind(':') + 1));
   const Status read =
       core::First({ReadAddresses(config.global_addresses, node_port, "global.addresses",

@@ -22,6 +22,8 @@
 #include "service/server/backup_schedule.h"
 #include "service/server/check_start.h"
 #include "service/server/new_log.h"
+#include "service/server/region_runtime.h"
+#include "service/server/tier_connection.h"
 #include "service/server/ttl_advice.h"
 
 // This is jemalloc's. It is null in a program that has another allocator, as under a sanitizer.
@@ -300,6 +302,12 @@ Status Server::OpenHttp() {
   options.loop.telemetry = telemetry_.get();
   options.loop.quota = &quota_;
   options.loop.backups = backups_.get();
+  if (config_.global_follow_voters && !config_.global_etcd.empty()) {
+    HF_ASSIGN_OR_RETURN(const RegionSetup setup, LoadRegionSetup(config_));
+    options.loop.global_endpoints = [configured = setup.tier.endpoints, file = setup.voters_file] {
+      return ClientAddressesOfVoters(LoadVoters(configured, file));
+    };
+  }
   options.calls.serves_console = true;
   options.other_loads = [this] { return loads(); };
   if (gossiper_ != nullptr) {

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <utility>
 
+#include <absl/strings/numbers.h>
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 #include <pthread.h>
@@ -55,6 +56,20 @@ std::vector<std::string> LoadVoters(const std::vector<std::string>& configured,
     return absl::StrSplit(lines[1], ',');
   }
   return configured;
+}
+
+std::vector<std::string> ClientAddressesOfVoters(const std::vector<std::string>& voters) {
+  constexpr int kDistance = std::to_underlying(cluster::Port::kEtcdClients);
+  std::vector<std::string> addresses;
+  for (const std::string& voter : voters) {
+    const std::size_t colon = voter.rfind(':');
+    int port = 0;
+    if (colon != std::string::npos && absl::SimpleAtoi(voter.substr(colon + 1), &port) &&
+        port > kDistance) {
+      addresses.push_back(voter.substr(0, colon + 1) + std::to_string(port - kDistance));
+    }
+  }
+  return addresses;
 }
 
 TierConnection::TierConnection(etcd::ClientOptions options, std::string voters_file,

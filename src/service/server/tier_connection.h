@@ -18,6 +18,10 @@ namespace holdfast::server {
 std::vector<std::string> LoadVoters(const std::vector<std::string>& configured,
                                     const std::string& voters_file);
 
+// Returns the addresses at which the machines of a global cluster serve clients, given those of
+// their etcd members. An address that no such machine can have is left out.
+std::vector<std::string> ClientAddressesOfVoters(const std::vector<std::string>& voters);
+
 // Thread-safe.
 class TierConnection {
  public:

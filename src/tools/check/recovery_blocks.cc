@@ -1,9 +1,25 @@
 #include "tools/check/recovery_blocks.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 namespace holdfast::check {
+namespace {
+
+// The new log of a region begins the same block as a recovery that lists no namespace.
+std::optional<core::BeginRecovery> BlocksBegunBy(const core::Command& command) {
+  if (const auto* begin = std::get_if<core::BeginRecovery>(&command.body)) {
+    return *begin;
+  }
+  const auto* raise = std::get_if<core::RaiseTokens>(&command.body);
+  if (raise != nullptr && raise->block != core::BlockTimes{}) {
+    return core::BeginRecovery{.namespaces = {}, .others = raise->block};
+  }
+  return std::nullopt;
+}
+
+}  // namespace
 
 void RecoveryBlocks::BeginBatch(const core::Batch& batch, const core::Applied& applied) {
   for (std::size_t i = 0; i < batch.commands.size(); ++i) {
@@ -21,8 +37,8 @@ void RecoveryBlocks::BeginBatch(const core::Batch& batch, const core::Applied& a
 
 void RecoveryBlocks::EndBatch(const core::Batch& batch) {
   for (const core::Command& command : batch.commands) {
-    const auto* begin = std::get_if<core::BeginRecovery>(&command.body);
-    if (begin == nullptr) {
+    const std::optional<core::BeginRecovery> begin = BlocksBegunBy(command);
+    if (!begin.has_value()) {
       continue;
     }
     RecoveryBlocks next;

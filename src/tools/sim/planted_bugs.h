@@ -101,6 +101,7 @@ inline constexpr auto kPlantedBugs = std::to_array<PlantedBug>({
     {"released-before-drained", Bug::kReleasedBeforeDrained, RunKind::kRegions},
     {"move-skips-last-runs", Bug::kMoveSkipsLastRuns, RunKind::kRegions},
     {"move-keeps-forgotten-run", Bug::kMoveKeepsForgottenRun, RunKind::kRegions},
+    {"new-log-skips-block", Bug::kNewLogSkipsBlock, RunKind::kRegions},
     {"safe-after-expired", Bug::kSafeAfterExpired, RunKind::kAgents},
     {"dead-process-keeps-lock", Bug::kDeadProcessKeepsLock, RunKind::kAgents},
     {"grace-from-receipt", Bug::kGraceFromReceipt, RunKind::kAgents},

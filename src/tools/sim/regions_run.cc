@@ -294,6 +294,12 @@ class RegionsRun {
     if (std::exchange(state_lost_, true)) {
       return;
     }
+    Cluster& cluster = sim_.region(region);
+    if (const int leader = cluster.Leader();
+        leader >= 0 && cluster.member(leader).machine().domains().HasTopology()) {
+      const core::Policy policy;
+      lost_leases_end_[region] = sim_.now() + policy.ttl_max + policy.lock_delay;
+    }
     sim_.Kill(region);
     sim_.LoseLog(region);
     jobs_.OnLogLost();
@@ -311,6 +317,20 @@ class RegionsRun {
     });
   }
 
+  // A new log that has joined the tier serves local names, so it must block them for as long as the
+  // lost log's default namespace could have leases.
+  void CheckBlockOfNewLog(int region, const core::Machine& machine) {
+    const auto lost = lost_leases_end_.find(region);
+    if (lost == lost_leases_end_.end() || !machine.domains().HasTopology()) {
+      return;
+    }
+    const auto left = std::get<core::BlocksView>(machine.Answer(core::ListBlocks{}, machine.now()));
+    if (sim_.now() + left.others.locks < lost->second) {
+      site().Violated(fmt::format("G12: the new log of region {} may grant a lock of the lost one",
+                                  MultiRegionSim::NameOf(region)));
+    }
+  }
+
   void CheckAndCount() {
     for (int region = 0; region < sim_.size(); ++region) {
       Cluster& cluster = sim_.region(region);
@@ -324,6 +344,7 @@ class RegionsRun {
           site().Violated("state: " + inconsistency);
         }
       }
+      CheckBlockOfNewLog(region, cluster.member(leader).machine());
       const engine::RegionStats stats = sim_.StatsOf(region, leader);
       CountOnce("served by promises", stats.domains_in_failsafe);
       CountOnce("domain promoted", stats.promotions);
@@ -394,6 +415,7 @@ class RegionsRun {
   RegionJobs jobs_{sim_, {kNamespaces.begin(), kNamespaces.end()}, Dice(options_.seed).Split(502)};
   HoldChecker holds_{sim_.site()};
   std::map<core::Token, std::uint64_t> epochs_;  // In which epoch each token was granted.
+  std::map<int, BootTime> lost_leases_end_;      // For a region that had joined and lost its log.
   std::vector<const Fault*> faults_;
   std::deque<RegionClient> clients_;
   std::optional<journal::etcd::FakeEtcd> backup_;

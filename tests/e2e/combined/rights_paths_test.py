@@ -21,7 +21,8 @@ from lib.cluster import Etcd
 # A search covers only the domains of the region that is asked.
 SEARCHES = {"Inspection.SearchLocks", "Inspection.ListWaits", "Inspection.ListSessions"}
 OF_IDENTITIES = {"Identities." + name for name in (
-    "AddIdentity", "SetIdentity", "RemoveIdentity", "ImportIdentity", "AddToken", "RevokeToken", "ListIdentities")}
+    "AddIdentity", "SetIdentity", "RemoveIdentity", "ImportIdentity", "AddToken", "RevokeToken", "ListIdentities",
+    "RevokeTokens", "ListRevokedTokens")}
 # These are the methods that a path does not carry, and the error that it returns instead. The test fails if a listed
 # method is carried, or if an unlisted one is not.
 NOT_CARRIED = {
@@ -49,6 +50,7 @@ SAMPLES = {
     "Identities.AddIdentity": {"name": "looker", "token_sha256": "0" * 64},
     "Identities.AddToken": {"token_sha256": "0" * 64},
     "Identities.RevokeToken": {"token_id": "0" * 12},
+    "Identities.ListRevokedTokens": {"prefix": "1"},
     "Quota.SetPool": {"spec": {"limit": {"rate": 1000, "burst": 1000}, "regions": [{"name": "a"}]}},
     "CentralQuota.SetCentralPool": {"spec": {"tokens": 1000, "period_seconds": 1, "burst": 1000}},
     "CentralQuota.SetKeyPlans": {"changes": [{"key": "k"}]},

@@ -218,7 +218,8 @@ RunsImported Domains::Run(Context& context, const Origin& /*from*/, const Import
   return run_copies_.Import(context, *domain, command);
 }
 
-Done Domains::Run(Context& /*context*/, const Origin& /*from*/, const RaiseTokens& command) {
+Done Domains::Run(Context& context, const Origin& /*from*/, const RaiseTokens& command) {
+  changed_at_ = context.index;  // This tells later leaders that the log has had its block.
   next_floor_ = std::max(next_floor_, command.floor);
   return {};
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/core/domains/messages.h"
+#include "service/core/recovery/fields.h"
 #include "service/core/runs/fields.h"
 
 namespace holdfast::core {
@@ -85,11 +86,12 @@ void Show(S& s, const ImportRuns& c) {
 
 template <typename A>
 void Archive(A& a, RaiseTokens& c) {
-  a(c.floor);
+  a(c.floor, c.block);
 }
 template <typename S>
 void Show(S& s, const RaiseTokens& c) {
   s("floor", c.floor);
+  s.IfAny("block", std::max(c.block.locks, c.block.quota));
 }
 
 template <typename A>

@@ -129,7 +129,7 @@ Status Check(const ImportRuns& command) {
 }
 
 Status Check(const RaiseTokens& command) {
-  return CheckTokenRange(command.floor, "floor");
+  return First({CheckTokenRange(command.floor, "floor"), CheckBlockTimes(command.block)});
 }
 
 Status Check(const NoteLapse& command) {

@@ -13,6 +13,7 @@
 #include "holdfast/result.h"
 #include "service/core/domains/topology.h"
 #include "service/core/facts.h"
+#include "service/core/recovery/messages.h"
 #include "service/core/runs/messages.h"
 
 namespace holdfast::core {
@@ -94,12 +95,13 @@ struct ImportRuns : AboutRegions {
   std::vector<CopiedRun> runs;  // Ordered by number.
 };
 
-// Makes all later fencing tokens higher than `floor`. A log that replaces a region's lost one gets
-// this floor from the global tier (rule G12).
+// Makes all later fencing tokens higher than `floor`, and blocks all local namespaces as a restore
+// does. A log that replaces a region's lost one gets both values from the global tier (rule G12).
 struct RaiseTokens : AboutRegions {
   static constexpr CommandFacts kFacts{
       .name = "raise_tokens", .in_namespace = false, .engine_only = true, .first_level = 8};
   Token floor = 0;
+  BlockTimes block = {};  // It is zero for a restored log, which has a block of its own.
 };
 
 // Lists all domains whose validity has ended at the leader, so that every node can end their

@@ -7,7 +7,7 @@
 namespace holdfast::core {
 
 constexpr bool EnumInRange(IdentityAction action) {
-  return action <= IdentityAction::kRecordFileRevocation;
+  return action <= IdentityAction::kRevokeTokens;
 }
 constexpr bool EnumInRange(IdentityResult result) {
   return result <= IdentityResult::kTooManyIdentities;
@@ -42,7 +42,7 @@ template <typename A>
 void Archive(A& a, ChangeIdentity& c) {
   a(c.action, c.name, c.rights, c.tokens, c.token_id, c.imported_from, c.reason);
 }
-// The level has added an action, but no field.
+// The level has added actions, but no field.
 template <typename A>
 void ArchiveAdded(A& /*a*/, ChangeIdentity& /*c*/, std::uint32_t /*level*/) {}
 template <typename S>
@@ -73,6 +73,20 @@ void Archive(A& a, IdentitiesView& v) {
 template <typename S>
 void Show(S& s, const IdentitiesView& v) {
   s.List("identities", v.identities);
+}
+
+template <typename A>
+void Archive(A& a, ListRevokedTokens& q) {
+  a(q.prefix, q.first);
+}
+
+template <typename A>
+void Archive(A& a, RevokedTokensView& v) {
+  a(v.supported, v.tokens, v.next);
+}
+template <typename S>
+void Show(S& s, const RevokedTokensView& v) {
+  s("tokens", static_cast<std::uint64_t>(v.tokens.size()));
 }
 
 }  // namespace holdfast::core

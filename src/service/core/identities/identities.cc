@@ -23,12 +23,23 @@ bool HasToken(const IdentityRecord& record, const auth::TokenHash& hash) {
   return std::ranges::count(record.tokens, hash, &IdentityToken::hash) > 0;
 }
 
+// Returns the hash that begins with `prefix`, and has the digit `filler` in all other places.
+auth::TokenHash CompleteHash(std::string prefix, char filler) {
+  auth::TokenHash hash{};
+  prefix.resize(2 * hash.size(), filler);
+  DecodeHex(prefix, std::span(hash));
+  return hash;
+}
+
 }  // namespace
 
 IdentityChanged Identities::Run(Context& context, const Origin& /*from*/,
                                 const ChangeIdentity& command) {
   if (command.action == IdentityAction::kRecordFileRevocation) {
     return {RecordFileRevocation(command)};
+  }
+  if (command.action == IdentityAction::kRevokeTokens) {
+    return {RevokeByHashes(command)};
   }
   const auto found = by_name_.find(command.name);
   const bool is_known = found != by_name_.end();
@@ -73,6 +84,22 @@ IdentityResult Identities::RecordFileRevocation(const ChangeIdentity& command) {
   return is_new ? IdentityResult::kChanged : IdentityResult::kUnchanged;
 }
 
+// An identity keeps its `changed_at`, which decides between the copies of it in several clusters.
+// Otherwise a copied revocation would make outdated rights look like the newest ones.
+IdentityResult Identities::RevokeByHashes(const ChangeIdentity& command) {
+  bool is_new = false;
+  for (const auth::TokenHash& token : command.tokens) {
+    is_new = revoked_.Add(token) || is_new;
+    if (const auto owner = valid_tokens_.find(token); owner != valid_tokens_.end()) {
+      IdentityRecord record = *owner->second;
+      std::erase_if(record.tokens, [&](const IdentityToken& own) { return own.hash == token; });
+      Store(std::move(record), ++revision_);
+    }
+    HF_CHECK(!valid_tokens_.contains(token), "no identity keeps a revoked token");
+  }
+  return is_new ? IdentityResult::kChanged : IdentityResult::kUnchanged;
+}
+
 IdentityResult Identities::Edit(const ChangeIdentity& command, WallTime now,
                                 IdentityRecord& record) const {
   switch (command.action) {
@@ -95,6 +122,7 @@ IdentityResult Identities::Edit(const ChangeIdentity& command, WallTime now,
       return IdentityResult::kChanged;
     case IdentityAction::kRevokeToken:
     case IdentityAction::kRecordFileRevocation:
+    case IdentityAction::kRevokeTokens:
       break;
   }
   const std::size_t revoked = std::erase_if(record.tokens, [&](const IdentityToken& token) {
@@ -123,9 +151,7 @@ IdentityResult Identities::AddTokens(const ChangeIdentity& command, WallTime now
 }
 
 bool Identities::HasRevoked(const std::string& token_id) const {
-  auth::TokenHash lowest{};
-  DecodeHex(token_id, std::span(lowest).first(auth::kTokenIdDigits / 2));
-  const auto found = revoked_.set.lower_bound(lowest);
+  const auto found = revoked_.set.lower_bound(CompleteHash(token_id, '0'));
   return found != revoked_.set.end() && auth::TokenIdOf(*found) == token_id;
 }
 
@@ -139,7 +165,7 @@ void Identities::Store(IdentityRecord record, std::uint64_t revision) {
     }
   }
   for (const IdentityToken& token : record.tokens) {
-    valid_tokens_.insert(token.hash);
+    valid_tokens_.emplace(token.hash, &entry.record);
   }
   if (by_revision_.erase(entry.revision) > 0 && !entry.record.removed) {
     --count_;
@@ -181,6 +207,27 @@ IdentitiesView Identities::Answer(const Look& /*look*/, const ListIdentities& qu
     if (query.with_removed || !at->second.record.removed) {
       view.identities.push_back(at->second.record);
     }
+  }
+  return view;
+}
+
+RevokedTokensView Identities::Answer(const Look& /*look*/, const ListRevokedTokens& query) const {
+  const auth::TokenHash lowest = CompleteHash(query.prefix, '0');
+  const auth::TokenHash highest = CompleteHash(query.prefix, 'f');
+  auto at = revoked_.order.begin();
+  if (query.first.has_value() && revoked_.set.contains(*query.first)) {
+    at = std::ranges::find(revoked_.order, *query.first);
+  }
+  RevokedTokensView view;
+  for (; at != revoked_.order.end(); ++at) {
+    if (*at < lowest || *at > highest) {
+      continue;
+    }
+    if (view.tokens.size() == kRevokedTokensPageMax) {
+      view.next = *at;
+      break;
+    }
+    view.tokens.push_back(*at);
   }
   return view;
 }

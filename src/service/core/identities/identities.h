@@ -21,6 +21,7 @@ class Identities final : public Part {
 
   IdentityChanged Run(Context& context, const Origin& from, const ChangeIdentity& command);
   IdentitiesView Answer(const Look& look, const ListIdentities& query) const;
+  RevokedTokensView Answer(const Look& look, const ListRevokedTokens& query) const;
 
   // The number of changes so far.
   std::uint64_t revision() const { return revision_; }
@@ -30,13 +31,13 @@ class Identities final : public Part {
   // These return the oldest first.
   std::vector<auth::TokenHash> revoked_tokens() const { return revoked_.InOrder(); }
   std::vector<auth::TokenHash> revoked_file_tokens() const { return revoked_in_files_.InOrder(); }
+  bool HasRevokedToken(const auth::TokenHash& token) const { return revoked_.set.contains(token); }
   bool HasRevokedFileToken(const auth::TokenHash& token) const {
     return revoked_in_files_.set.contains(token);
   }
-  // It changes whenever a file's token is added, and is zero before the first.
-  auth::TokenHash last_revoked_file_token() const {
-    return revoked_in_files_.order.empty() ? auth::TokenHash{} : revoked_in_files_.order.back();
-  }
+  // Each changes whenever a token is added to its list, and is zero before the first.
+  auth::TokenHash last_revoked_token() const { return revoked_.Newest(); }
+  auth::TokenHash last_revoked_file_token() const { return revoked_in_files_.Newest(); }
 
   // The identities of a backup are kept, or else a restore would lock every application out. The
   // restore then repeats the changes that newer backups have (recovery/state_facts.h).
@@ -65,10 +66,12 @@ class Identities final : public Part {
     // Returns false if the set has the token already.
     bool Add(const auth::TokenHash& token);
     std::vector<auth::TokenHash> InOrder() const { return {order.begin(), order.end()}; }
+    auth::TokenHash Newest() const { return order.empty() ? auth::TokenHash{} : order.back(); }
     void Load(ArchiveReader& reader);
   };
 
   IdentityResult RecordFileRevocation(const ChangeIdentity& command);
+  IdentityResult RevokeByHashes(const ChangeIdentity& command);
   // These edit a copy of a record. They return kChanged unless the command is refused.
   IdentityResult Edit(const ChangeIdentity& command, WallTime now, IdentityRecord& record) const;
   IdentityResult AddTokens(const ChangeIdentity& command, WallTime now,
@@ -79,7 +82,7 @@ class Identities final : public Part {
 
   std::map<std::string, Entry> by_name_;
   std::map<std::uint64_t, const IdentityRecord*> by_revision_;
-  std::set<auth::TokenHash> valid_tokens_;
+  std::map<auth::TokenHash, const IdentityRecord*> valid_tokens_;  // Each with its identity.
   RecentTokens revoked_{kRevokedTokensKept};
   // Only a restore reads these. An identity in the log may have one, if it was imported from a
   // file.

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "service/core/identities/identities.h"
 #include "service/core/limits.h"
 #include "service/core/machine.h"
 
@@ -46,6 +47,9 @@ class IdentitiesTest : public testing::Test {
   IdentitiesView Page(const ListIdentities& query = {}) const {
     return std::get<IdentitiesView>(machine_->Answer(query, {}));
   }
+  RevokedTokensView Revoked(const ListRevokedTokens& query = {}) const {
+    return std::get<RevokedTokensView>(machine_->Answer(query, {}));
+  }
 
   std::unique_ptr<Machine> machine_ = std::make_unique<Machine>(kFeatureLevelMax);
   bool reloads_ = true;
@@ -80,6 +84,53 @@ TEST_F(IdentitiesTest, NoRepetitionBringsARevokedTokenBack) {
   EXPECT_TRUE(Page().identities.empty());
   EXPECT_TRUE(Page({.with_removed = true}).identities.at(0).removed);
   EXPECT_EQ(Change({kAdd, "a", {}, {Hash(3)}}), kChanged);
+}
+
+TEST_F(IdentitiesTest, ACopiedRevocationNeedsNoIdentityAndKeepsTheTimeOfTheLastChange) {
+  Change({kAdd, "a", {}, {Hash(1), Hash(2), Hash(3)}});
+  const WallTime changed_at = Page().identities.at(0).changed_at;
+  const std::uint64_t revision = machine_->identities_revision();
+  const ChangeIdentity copy{kRevokeTokens, "", {}, {Hash(3), Hash(9), Hash(1), Hash(1)}};
+  EXPECT_EQ(Change(copy), kChanged);
+  EXPECT_EQ(Change(copy), kUnchanged);
+  const std::vector<IdentityRecord> for_fronts = machine_->identities().ChangedSince(revision);
+  ASSERT_EQ(for_fronts.size(), 1U);
+  ASSERT_EQ(for_fronts[0].tokens.size(), 1U);
+  EXPECT_EQ(for_fronts[0].tokens[0].hash, Hash(2));
+  EXPECT_EQ(for_fronts[0].changed_at, changed_at);
+  EXPECT_EQ(Revoked().tokens, (std::vector{Hash(3), Hash(9), Hash(1)}));
+  EXPECT_EQ(Change({kAdd, "b", {}, {Hash(9)}}), kTokenRevoked);
+
+  const Id128 needs = machine_->DigestRestoreNeeds();
+  Change({kRevokeTokens, "", {}, {Hash(10)}});
+  EXPECT_NE(machine_->DigestRestoreNeeds(), needs) << "the next backup is due at once";
+}
+
+TEST_F(IdentitiesTest, RevokedTokensAreListedInPagesAndByPrefix) {
+  reloads_ = false;
+  std::vector<auth::TokenHash> tokens;
+  for (std::size_t number = kRevokedTokensPageMax + 1; number > 0; --number) {
+    tokens.push_back(Hash(number));
+  }
+  for (const ChangeIdentity& change : RevokeTokens(tokens, "copied")) {
+    EXPECT_EQ(Change(change), kChanged);
+  }
+  RevokedTokensView page = Revoked();
+  ASSERT_EQ(page.next, Hash(1));
+  page.tokens.append_range(Revoked({.first = page.next}).tokens);
+  EXPECT_EQ(page.tokens, tokens);
+  EXPECT_EQ(Revoked({.first = Hash(70'000)}).tokens.front(), tokens.front());
+  EXPECT_EQ(Revoked({.prefix = "ab0"}).tokens.size(), 8U);
+  EXPECT_EQ(Revoked({.prefix = "07" + std::string(62, '0')}).tokens, std::vector{Hash(7)});
+  EXPECT_FALSE(Check(ListRevokedTokens{.prefix = std::string(65, '0')}).ok());
+  EXPECT_FALSE(Check(ListRevokedTokens{.prefix = "x"}).ok());
+}
+
+TEST_F(IdentitiesTest, RevocationsAreNotCopiedDuringAnUpgrade) {
+  machine_ = std::make_unique<Machine>(kCopiedRevocationsLevel - 1);
+  const Command copy{"admin", "", ChangeIdentity{kRevokeTokens, "", {}, {Hash(1)}}};
+  EXPECT_EQ(machine_->Admit(copy).error().code, ErrorCode::kUnsupported);
+  EXPECT_FALSE(Revoked().supported);
 }
 
 TEST_F(IdentitiesTest, ARefusalChangesNothing) {

@@ -46,24 +46,41 @@ Status CheckRightsPatch(const RightsPatch& rights) {
              : Status();
 }
 
-}  // namespace
-
-const char* ChangeIdentity::Name() const {
-  static constexpr std::array kNames{"add_identity", "add_identity",     "import_identity",
-                                     "set_identity", "remove_identity",  "add_token",
-                                     "revoke_token", "revoke_file_token"};
-  return kNames[static_cast<std::size_t>(action)];
+std::size_t TokensMaxOf(const ChangeIdentity& command) {
+  return command.action == IdentityAction::kRevokeTokens ? kTokensPerRevocationMax
+                                                         : kTokensPerIdentityMax;
 }
 
-std::vector<ChangeIdentity> RecordFileRevocations(const std::vector<auth::TokenHash>& tokens) {
+// Returns copies of `empty` that together have all of these tokens, in this order.
+std::vector<ChangeIdentity> SplitTokens(const ChangeIdentity& empty,
+                                        const std::vector<auth::TokenHash>& tokens) {
   std::vector<ChangeIdentity> commands;
   for (const auth::TokenHash& token : tokens) {
-    if (commands.empty() || commands.back().tokens.size() == kTokensPerIdentityMax) {
-      commands.push_back({.action = IdentityAction::kRecordFileRevocation, .name = {}});
+    if (commands.empty() || commands.back().tokens.size() == TokensMaxOf(empty)) {
+      commands.push_back(empty);
     }
     commands.back().tokens.push_back(token);
   }
   return commands;
+}
+
+}  // namespace
+
+const char* ChangeIdentity::Name() const {
+  static constexpr std::array kNames{"add_identity", "add_identity",      "import_identity",
+                                     "set_identity", "remove_identity",   "add_token",
+                                     "revoke_token", "revoke_file_token", "revoke_tokens"};
+  return kNames[static_cast<std::size_t>(action)];
+}
+
+std::vector<ChangeIdentity> RecordFileRevocations(const std::vector<auth::TokenHash>& tokens) {
+  return SplitTokens({.action = IdentityAction::kRecordFileRevocation, .name = {}}, tokens);
+}
+
+std::vector<ChangeIdentity> RevokeTokens(const std::vector<auth::TokenHash>& tokens,
+                                         const std::string& reason) {
+  return SplitTokens({.action = IdentityAction::kRevokeTokens, .name = {}, .reason = reason},
+                     tokens);
 }
 
 const char* IdentityResultName(IdentityResult result) {
@@ -114,9 +131,7 @@ std::string DescribeChange(const ChangeIdentity& command) {
 }
 
 Status Check(const ChangeIdentity& command) {
-  if (command.action == IdentityAction::kRecordFileRevocation
-          ? !command.name.empty()
-          : !auth::IsIdentityName(command.name)) {
+  if (command.NamesIdentity() ? !auth::IsIdentityName(command.name) : !command.name.empty()) {
     return InvalidArgument("name", auth::kIdentityNameRule, "the identity's name is not valid");
   }
   const bool revokes = command.action == IdentityAction::kRevokeToken;
@@ -129,7 +144,7 @@ Status Check(const ChangeIdentity& command) {
     return InvalidArgument("token", "token or token_sha256", "the token to add is missing");
   }
   return First({CheckRightsPatch(command.rights),
-                CheckRange(command.tokens.size(), 0, kTokensPerIdentityMax, "tokens"),
+                CheckRange(command.tokens.size(), 0, TokensMaxOf(command), "tokens"),
                 CheckText(command.reason, kReasonBytesMax, "reason")});
 }
 
@@ -137,6 +152,15 @@ Status Check(const ListIdentities& query) {
   return First({CheckLength(query.prefix, kPrincipalBytesMax, "prefix"),
                 CheckLength(query.first, kPrincipalBytesMax, "page_token"),
                 CheckRange(query.page_size, 1, kIdentityPageMax, "page_size")});
+}
+
+Status Check(const ListRevokedTokens& query) {
+  if (query.prefix.size() > 2 * sizeof(auth::TokenHash) ||
+      query.prefix.find_first_not_of(kHexAlphabet) != std::string::npos) {
+    return InvalidArgument("prefix", "up to 64 hexadecimal digits",
+                           "prefix is not the beginning of a SHA-256 hash");
+  }
+  return {};
 }
 
 }  // namespace holdfast::core

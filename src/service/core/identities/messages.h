@@ -1,4 +1,4 @@
-// The command and the query about the identities in the log. proto/holdfast/v1/identities.proto
+// The command and the queries about the identities in the log. proto/holdfast/v1/identities.proto
 // says what each change does.
 #pragma once
 
@@ -26,9 +26,17 @@ inline constexpr std::size_t kRevokedTokensKept = 100'000;
 inline constexpr std::size_t kRevokedFileTokensKept = 10'000;
 inline constexpr std::uint32_t kRevokedFileTokensLevel = 8;
 inline constexpr std::uint32_t kIdentityPageMax = 200;
+// From this level on, revocations can be copied from one log to another.
+inline constexpr std::uint32_t kCopiedRevocationsLevel = 8;
+inline constexpr std::size_t kTokensPerRevocationMax = 512;
+inline constexpr std::size_t kRevokedTokensPageMax = 2048;
 
 constexpr bool StoresFileRevocations(std::uint32_t level) {
   return level >= kRevokedFileTokensLevel;
+}
+
+constexpr bool StoresCopiedRevocations(std::uint32_t level) {
+  return level >= kCopiedRevocationsLevel;
 }
 
 // auth::Caller explains the fields.
@@ -80,7 +88,9 @@ enum class IdentityAction : std::uint8_t {
   kRevokeToken,
   // A node reports tokens that were deleted from its token files, so that backups know them. The
   // command has no name, and changes no identity.
-  kRecordFileRevocation
+  kRecordFileRevocation,
+  // Revokes tokens by their hashes, whichever identities have them. The command has no name.
+  kRevokeTokens
 };
 
 // A nearly full etcd still takes this command, so that a token can always be revoked.
@@ -92,14 +102,18 @@ struct ChangeIdentity {
   IdentityAction action = IdentityAction::kAdd;
   std::string name;
   RightsPatch rights = {};
-  std::vector<auth::TokenHash> tokens = {};  // The tokens to add.
+  std::vector<auth::TokenHash> tokens = {};  // The tokens to add, or to revoke by their hashes.
   std::string token_id = {};                 // The first digits of the hash of the token to revoke.
   Id128 imported_from{};
   std::string reason = {};
 
   bool MayCreate() const { return action <= IdentityAction::kImport; }
+  bool NamesIdentity() const { return action <= IdentityAction::kRevokeToken; }
   const char* Name() const;
   std::uint32_t AddedFieldsLevel() const {
+    if (action == IdentityAction::kRevokeTokens) {
+      return kCopiedRevocationsLevel;
+    }
     return action == IdentityAction::kRecordFileRevocation ? kRevokedFileTokensLevel : 0;
   }
   static const std::string* Subject() { return nullptr; }
@@ -145,8 +159,31 @@ struct IdentitiesView {
   std::string next;  // The name with which the next page begins, or empty.
 };
 
+struct ListRevokedTokens {
+  static constexpr QueryFacts kFacts{.name = "list_revoked_tokens",
+                                     .at_agent = AtAgent::kRefuse,
+                                     .for_admins = true,
+                                     .in_namespace = false,
+                                     .first_level = kCopiedRevocationsLevel};
+  std::string prefix = {};  // The first hexadecimal digits of the hashes, in lower case.
+  // The page begins with this token. If the log has forgotten it, the page begins with the oldest.
+  std::optional<auth::TokenHash> first = {};
+
+  static const std::string* Subject() { return nullptr; }
+  static const std::string* Scope() { return nullptr; }
+};
+
+struct RevokedTokensView {
+  bool supported = true;  // It is false, and the view is empty, below kCopiedRevocationsLevel.
+  std::vector<auth::TokenHash> tokens = {};  // The oldest revocation is first.
+  std::optional<auth::TokenHash> next = {};  // The token with which the next page begins.
+};
+
 // Returns as many commands with the action kRecordFileRevocation as these tokens need.
 std::vector<ChangeIdentity> RecordFileRevocations(const std::vector<auth::TokenHash>& tokens);
+// Returns as many commands with the action kRevokeTokens as these tokens need.
+std::vector<ChangeIdentity> RevokeTokens(const std::vector<auth::TokenHash>& tokens,
+                                         const std::string& reason);
 
 const char* IdentityResultName(IdentityResult result);
 Error AdminWithAllowError();
@@ -155,14 +192,15 @@ std::string DescribeChange(const ChangeIdentity& command);
 
 Status Check(const ChangeIdentity& command);
 Status Check(const ListIdentities& query);
+Status Check(const ListRevokedTokens& query);
 
 struct IdentityMessages {
   static constexpr std::uint32_t kPart = 9;
   static constexpr std::uint32_t kFirstLevel = 7;
   using Commands = Tagged<Tag<2305, ChangeIdentity>>;
   using Outcomes = Tagged<Tag<2305, IdentityChanged>>;
-  using Queries = Tagged<Tag<2305, ListIdentities>>;
-  using Views = Tagged<Tag<2305, IdentitiesView>>;
+  using Queries = Tagged<Tag<2305, ListIdentities>, Tag<2306, ListRevokedTokens>>;
+  using Views = Tagged<Tag<2305, IdentitiesView>, Tag<2306, RevokedTokensView>>;
   static const char* EventName(EventKind /*kind*/) { return nullptr; }
 };
 

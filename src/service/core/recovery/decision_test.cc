@@ -142,6 +142,18 @@ TEST_F(RestoreDecisionTest, ARevocationCountsInALogFromWhichARestoreHasBranchedO
   EXPECT_TRUE(Access(*live_).contains("leaver user")) << "the name was added again on purpose";
 }
 
+TEST_F(RestoreDecisionTest, ARestoreRepeatsCopiedRevocationsAndThoseOfTokensThatItNeverHad) {
+  Change(IdentityAction::kAdd, "app", {HashNumbered(1), HashNumbered(2)});
+  const State old = Backup();
+  Change(IdentityAction::kAddToken, "app", {HashNumbered(3)});
+  const std::vector revoked{HashNumbered(1), HashNumbered(3), HashNumbered(4)};
+  Change(IdentityAction::kRevokeTokens, "", revoked);
+  const State newer = Backup();
+  Restore(*old, {newer.get()});
+  EXPECT_EQ(Access(*live_), Access(*newer));
+  EXPECT_EQ(live_->identities().revoked_tokens(), revoked);
+}
+
 TEST_F(RestoreDecisionTest, OtherBackupsLengthenTheBlocksWhileTheirLeasesCanLast) {
   const State old = Backup();
   SetTtlMax(NamespaceVerb::kCreate, "slow", Seconds(7200));

@@ -7,7 +7,10 @@
 #include "service/core/limits.h"
 
 namespace holdfast::core {
-namespace {
+
+BlockTimes Longer(const BlockTimes& a, const BlockTimes& b) {
+  return {std::max(a.locks, b.locks), std::max(a.quota, b.quota)};
+}
 
 Status CheckBlockTimes(const BlockTimes& times) {
   // The longest lock-delay and failover grace come on top of the longest promise.
@@ -17,8 +20,6 @@ Status CheckBlockTimes(const BlockTimes& times) {
                            IsEndless(times.locks) ? kKeyTtlEndless + kMargin : kLongest, "block"),
                 CheckRange(times.quota, Duration{}, kLongest, "block")});
 }
-
-}  // namespace
 
 Duration BeginRecovery::Longest() const {
   Duration longest = std::max(others.locks, others.quota);

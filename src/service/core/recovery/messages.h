@@ -75,6 +75,10 @@ struct BlocksView {
   BlockTimes others;
 };
 
+// Returns the longer of the two times of each kind.
+BlockTimes Longer(const BlockTimes& a, const BlockTimes& b);
+
+Status CheckBlockTimes(const BlockTimes& times);
 Status Check(const BeginRecovery& command);
 Status Check(const LiftBlock& command);
 Status Check(const ListBlocks& query);

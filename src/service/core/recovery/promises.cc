@@ -21,10 +21,6 @@ BlocksByName IndexBlocks(const BeginRecovery& plan) {
   return blocks;
 }
 
-BlockTimes Longer(const BlockTimes& a, const BlockTimes& b) {
-  return {std::max(a.locks, b.locks), std::max(a.quota, b.quota)};
-}
-
 // A command lists a limited number of names. Any further ones lengthen the block of all others.
 void AddBlock(BeginRecovery& plan, const std::string& name, const BlockTimes& times) {
   if (plan.namespaces.size() < kNamespacesMax) {

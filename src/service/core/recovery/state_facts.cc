@@ -91,8 +91,10 @@ void ContinueIdentities(RecordsByName& records, const std::vector<IdentityRecord
   records = std::move(next);
 }
 
+constexpr const char* kRestoreReason = "a restore has found this in another backup";
+
 ChangeIdentity CommandFor(IdentityAction action, const std::string& name) {
-  return {.action = action, .name = name, .reason = "a restore has found this in another backup"};
+  return {.action = action, .name = name, .reason = kRestoreReason};
 }
 
 // `before` is null if the restored state does not have the name.
@@ -127,6 +129,23 @@ bool GrantsSameAccess(const IdentityRecord& a, const IdentityRecord& b) {
   return a.removed == b.removed && a.rights == b.rights &&
          std::ranges::is_permutation(a.tokens, b.tokens, {}, &IdentityToken::hash,
                                      &IdentityToken::hash);
+}
+
+// Returns the revoked tokens of `known` that the machine neither remembers nor is about to take
+// away from one of its identities. Those that a full list would forget at once are left out.
+TokenHashes FindUnrecordedTokens(const Machine& machine, const StateFacts& known,
+                                 const RecordsByName& present) {
+  std::set<auth::TokenHash> owned;
+  for (const auto& [name, record] : present) {
+    owned.insert_range(record.tokens | std::views::transform(&IdentityToken::hash));
+  }
+  const std::size_t kept = std::min(known.revoked_tokens.size(), kRevokedTokensKept);
+  TokenHashes tokens(known.revoked_tokens.end() - static_cast<std::ptrdiff_t>(kept),
+                     known.revoked_tokens.end());
+  std::erase_if(tokens, [&](const auth::TokenHash& token) {
+    return owned.contains(token) || machine.identities().HasRevokedToken(token);
+  });
+  return tokens;
 }
 
 }  // namespace
@@ -203,6 +222,11 @@ std::vector<Command> PlanIdentityChanges(const Machine& machine, const StateFact
     std::erase_if(unrecorded,
                   std::bind_front(&Identities::HasRevokedFileToken, &machine.identities()));
     changes.append_range(RecordFileRevocations(unrecorded));
+  }
+  // No record shows a token that came and went after this state, or was only copied into the log.
+  if (StoresCopiedRevocations(machine.feature_level())) {
+    changes.append_range(
+        RevokeTokens(FindUnrecordedTokens(machine, known, present), kRestoreReason));
   }
   std::vector<Command> commands;
   commands.reserve(changes.size());

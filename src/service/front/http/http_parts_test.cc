@@ -41,7 +41,7 @@ TEST(HttpRoutesTest, EveryVerbOfTheApiHasAPathOfItsOwn) {
 TEST(HttpRoutesTest, WhatChangesSomethingIsNotAGet) {
   for (const HttpRoute& route : HttpRoutes()) {
     if (route.kind == HttpRoute::Kind::kVerb && route.access == api::Access::kAdmin) {
-      EXPECT_EQ(route.get, std::string_view(route.verb) == "ListIdentities") << route.path;
+      EXPECT_EQ(route.get, std::string_view(route.verb).starts_with("List")) << route.path;
     }
   }
   for (const char* path : {"/v1/locks/acquire", "/v1/locks/renew", "/v1/locks/release",

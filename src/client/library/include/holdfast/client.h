@@ -220,6 +220,12 @@ class HOLDFAST_API Client {
   Result<IdentityResult> RevokeToken(const IdentityRequest& request);
   Result<SearchPage<IdentityInfo>> ListIdentities(const std::string& prefix, bool with_removed,
                                                   const std::string& page_token);
+  // These two copy revocations between clusters, and fail with kUnsupported until the service has
+  // reached feature level 8. The list has the SHA-256 of each revoked token that begins with these
+  // hexadecimal digits, the oldest first.
+  Result<std::vector<std::string>> ListRevokedTokens(const std::string& prefix = {});
+  // A long list takes several requests, so after an error some of its tokens may be revoked.
+  Status RevokeTokens(const std::vector<std::string>& sha256, const std::string& reason);
 
   // --- inspection; see inspection.h ---
   Result<CallerInfo> WhoAmI();

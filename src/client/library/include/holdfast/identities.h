@@ -39,6 +39,7 @@ struct IdentityInfo {
   bool removed = false;
   bool in_file =
       false;  // Whether it is in the responding node's configuration, and not in the log.
+  std::optional<WallTime> changed_at = {};  // An identity in a file has none.
 };
 
 struct IdentityResult {

@@ -100,6 +100,8 @@ struct DetailedRegionsStatus {
   std::vector<RegionAlarm> alarms;  // one for each of status.alarms
   std::vector<DomainMove> moves;    // the latest of each domain, oldest first
   std::vector<Voter> voters = {};
+  // The endpoints of the global cluster's API. There are none if the tier is an external etcd.
+  std::vector<std::string> global_endpoints = {};
 };
 
 // What a move of a domain would end.
