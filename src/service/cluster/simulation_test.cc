@@ -68,7 +68,9 @@ class World {
 
   void InjectFault(HostId id) {
     const auto choice = random_() % 26;
-    if (choice < 5 || (choice < 9 && !HostAt(id).is_up)) {
+    if (choice >= 22 && OverlooksQuorum(id)) {
+      RestoreBlindly(id);
+    } else if (choice < 5 || (choice < 9 && !HostAt(id).is_up)) {
       cluster_.Start(id);
     } else if (choice < 9) {
       cluster_.Stop(id);
@@ -78,15 +80,17 @@ class World {
       cluster_.Wipe(id);
     } else if (choice == 12 && OneIn(2)) {
       static_cast<void>(cluster_.GrantPermit(all_[0]));  // The machine may be down.
+    } else if (choice == 12 && OneIn(2) && !cluster_.new_logs().empty()) {
+      RestoreBlindly(id);
     } else if (choice == 13 && !cluster_.new_logs().empty()) {
-      RecoverCarelessly(id);
+      static_cast<void>(cluster_.Recover(id, OneIn(2)));  // The command may refuse.
     } else if (choice < 18) {
       Resize(all_[id]);
     } else if (choice == 18) {
       cluster_.Damage(id);
     } else if (choice < 21) {
       Repair(all_[id]);
-    } else if (choice == 21 && OneIn(3)) {
+    } else if (choice == 21 && OneIn(2)) {
       Clone();
     } else if (choice < 24) {
       cluster_.Fragment(id);
@@ -95,13 +99,24 @@ class World {
     }
   }
 
-  // The machine may be wiped and cut off meanwhile, so that the command sees no quorum.
-  void RecoverCarelessly(HostId id) {
-    if (OneIn(3)) {
-      cluster_.Wipe(id);
-      cluster_.set_can_talk([](const Machine& from, const Machine& to) { return from == to; });
+  // Whether the cluster lists this host, and has a quorum with a voter that the host's folder
+  // lacks.
+  bool OverlooksQuorum(HostId id) const {
+    if (!cluster_.HasQuorum()) {
+      return false;
     }
-    static_cast<void>(cluster_.Recover(id, OneIn(2)));  // The command may refuse.
+    const View& view = cluster_.FindNewestEtcd()->view();
+    return IsListed(view.machines, all_[id]) &&
+           std::ranges::any_of(view.VotingMachines(), [&](const Machine& voter) {
+             return !IsListed(HostAt(id).folder.configured, voter);
+           });
+  }
+
+  // The machine is wiped and cut off, so the command sees no quorum.
+  void RestoreBlindly(HostId id) {
+    cluster_.Wipe(id);
+    cluster_.set_can_talk([](const Machine& from, const Machine& to) { return from == to; });
+    EXPECT_TRUE(cluster_.Recover(id).ok());
     cluster_.set_can_talk({});
   }
 

@@ -430,11 +430,17 @@ void ModelCluster::CheckPlan(const ModelHost& host, const LocalFacts& local,
                              const Observation& seen, const StartupPlan& plan) {
   const Membership& own = local.membership;
   const Report* newest = seen.NewestCluster();
-  const bool is_replaced =
-      newest != nullptr && newest->membership.cluster.generation > own.cluster.generation &&
-      newest->membership.KnowsOf({local.self}) && newest->membership.KnowsOf(local.recent_voters);
-  findings_.Require(!plan.run_node || !is_replaced,
-                    "a node stops once its machine has seen a recovery");
+  const bool sees_recovery =
+      newest != nullptr && newest->membership.cluster.generation > own.cluster.generation;
+  if (sees_recovery) {
+    const Membership& recovered = newest->membership;
+    findings_.Require(!plan.run_node || !recovered.KnowsOf({local.self}) ||
+                          !recovered.KnowsOf(local.recent_voters),
+                      "a node stops once its machine has seen a recovery");
+  }
+  if (sees_recovery && !plan.is_clone && !local.is_renamed) {
+    CheckYield(host, plan, newest->membership);
+  }
   findings_.Require(!plan.run_node || seen.FindOverlookedQuorum(own) == nullptr,
                     "a node stops once its recovery is void");
   findings_.Require(!host.folder.is_misplaced || !plan.run_member, "a clone runs nothing");
@@ -442,12 +448,7 @@ void ModelCluster::CheckPlan(const ModelHost& host, const LocalFacts& local,
       !(plan.problem.contains("holdfast recover") || plan.problem.contains("restore")) ||
           std::ranges::none_of(seen.contacts, ReportsQuorum),
       "no recovery is advised beside a reported quorum");
-  if (plan.step != Step::kSetAside) {
-    return;
-  }
-  if (plan.record.cluster.generation > own.cluster.generation) {
-    CheckYield(host, plan.record);
-  } else {
+  if (plan.step == Step::kSetAside && plan.record.cluster.generation < own.cluster.generation) {
     ++findings_.events["void recovery"];
     findings_.Require(host.disk.last_token <= own.cluster.token_floor,
                       "a void recovery is given up only if it has granted nothing");
@@ -455,19 +456,23 @@ void ModelCluster::CheckPlan(const ModelHost& host, const LocalFacts& local,
 }
 
 // This does not use Membership::KnowsOf, which is under test.
-void ModelCluster::CheckYield(const ModelHost& host, const Membership& recovered) {
+void ModelCluster::CheckYield(const ModelHost& host, const StartupPlan& plan,
+                              const Membership& recovered) {
   const auto is_known = [&](const Machine& machine) {
     return recovered.asked.empty() || IsListed(recovered.asked, machine) ||
            IsListed(recovered.machines, machine);
   };
   const Phase phase = MembershipOf(host).phase;
   const ModelEtcd* etcd = FindEtcd(host);
-  if (phase == Phase::kVoter && etcd != nullptr && etcd->HasQuorum()) {
+  // A machine stops its member one round before it sets its data aside.
+  if (!plan.run_member && phase == Phase::kVoter && etcd != nullptr && etcd->HasQuorum()) {
     findings_.Require(std::ranges::all_of(etcd->view().VotingMachines(), is_known),
                       "a quorum yields to no recovery that did not know of it");
   }
-  findings_.Require(phase == Phase::kFounding || is_known(host.folder.self),
-                    "a machine that a recovery did not ask keeps its data");
+  if (plan.step == Step::kSetAside && plan.record.cluster == recovered.cluster) {
+    findings_.Require(phase == Phase::kFounding || is_known(host.folder.self),
+                      "a machine that a recovery did not ask keeps its data");
+  }
 }
 
 void ModelCluster::KeepProcesses(ModelHost& host, const StartupPlan& plan, const LocalFacts& local,

@@ -122,7 +122,7 @@ class ModelCluster {
   Observation Observe(ModelHost& host, const LocalFacts& local);
   void CheckPlan(const ModelHost& host, const LocalFacts& local, const Observation& seen,
                  const StartupPlan& plan);
-  void CheckYield(const ModelHost& host, const Membership& recovered);
+  void CheckYield(const ModelHost& host, const StartupPlan& plan, const Membership& recovered);
   void TakeStep(HostId id, const StartupPlan& plan, ModelEtcd* etcd);
   void Record(HostId id, const Membership& record);
   void KeepProcesses(ModelHost& host, const StartupPlan& plan, const LocalFacts& local,
