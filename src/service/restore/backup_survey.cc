@@ -223,6 +223,16 @@ Result<Id128> ChooseService(Candidates candidates, const Id128& own_log,
   return FindOnlyService(candidates, "name a file instead of the folder");
 }
 
+// Fails if the backups of `service` are not of the service that this machine has run.
+Status CheckServiceOfMachine(const Id128& service, const Id128& own_log,
+                             const Candidates& own_backups) {
+  if (IsZero(own_log) && !own_backups.empty() && !HasService(own_backups, service)) {
+    const Candidate& other = own_backups.front();
+    return journal::CheckSameService(service, other.outline.log_id, other.path);
+  }
+  return journal::CheckSameService(service, own_log, "this machine's data");
+}
+
 }  // namespace
 
 Result<Choice> ChooseBackup(const std::string& source, const Remains& remains,
@@ -233,26 +243,29 @@ Result<Choice> ChooseBackup(const std::string& source, const Remains& remains,
       is_folder ? source : std::filesystem::absolute(source, ignored).parent_path().string();
   const bool is_own_folder = IsSamePath(folder, remains.backup_folder);
   Survey survey;
-  HF_RETURN_IF_ERROR(is_folder ? Status() : survey.Load(source, /*is_choice=*/true));
+  if (!is_folder) {
+    HF_RETURN_IF_ERROR(survey.Load(source, /*is_choice=*/true));
+  }
   HF_ASSIGN_OR_RETURN(const Candidates beside, survey.List(folder));
-  HF_ASSIGN_OR_RETURN(const Candidates own, is_own_folder
-                                                ? Result<Candidates>(beside)
-                                                : survey.ListIfPresent(remains.backup_folder));
-  HF_ASSIGN_OR_RETURN(const Id128 service, is_folder ? ChooseService(beside, remains.log_id, own)
-                                                     : Result<Id128>(survey.log_id()));
+  Candidates own = beside;
+  if (!is_own_folder) {
+    HF_ASSIGN_OR_RETURN(own, survey.ListIfPresent(remains.backup_folder));
+  }
+  Id128 service = survey.log_id();
+  if (is_folder) {
+    HF_ASSIGN_OR_RETURN(service, ChooseService(beside, remains.log_id, own));
+  }
   HF_RETURN_IF_ERROR(survey.LoadNewest(beside, service, /*are_choices=*/is_folder));
   HF_RETURN_IF_ERROR(survey.CheckChosen(folder));
   if (!accept_other_log) {
-    const bool has_only_others = !own.empty() && !HasService(own, service);
-    HF_RETURN_IF_ERROR(
-        IsZero(remains.log_id) && has_only_others
-            ? journal::CheckSameService(service, own.front().outline.log_id, own.front().path)
-            : journal::CheckSameService(service, remains.log_id, "this machine's data"));
+    HF_RETURN_IF_ERROR(CheckServiceOfMachine(service, remains.log_id, own));
   }
   if (!is_own_folder) {
     HF_RETURN_IF_ERROR(survey.LoadNewest(own, service, /*are_choices=*/false));
   }
-  HF_RETURN_IF_ERROR(is_folder ? survey.CheckForFork() : Status());
+  if (is_folder) {
+    HF_RETURN_IF_ERROR(survey.CheckForFork());
+  }
   Choice choice = std::move(survey).Finish();
   // The machine's own folder proves nothing about a file that may just have been copied there.
   choice.matches_remains = IsZero(remains.log_id) ? !is_own_folder && HasService(own, service)
@@ -263,10 +276,11 @@ Result<Choice> ChooseBackup(const std::string& source, const Remains& remains,
 Result<Findings> ConsultBackups(const Remains& remains) {
   Survey survey;
   HF_ASSIGN_OR_RETURN(const Candidates candidates, survey.ListIfPresent(remains.backup_folder));
-  HF_ASSIGN_OR_RETURN(const Id128 service,
-                      IsZero(remains.log_id)
-                          ? FindOnlyService(candidates, "restore one, or move the wrong ones away")
-                          : Result<Id128>(remains.log_id));
+  Id128 service = remains.log_id;
+  if (IsZero(service)) {
+    HF_ASSIGN_OR_RETURN(service,
+                        FindOnlyService(candidates, "restore one, or move the wrong ones away"));
+  }
   HF_RETURN_IF_ERROR(survey.LoadNewest(candidates, service, /*are_choices=*/false));
   return std::move(survey).Finish().others;
 }

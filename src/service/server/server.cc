@@ -116,10 +116,14 @@ Status Server::Open() {
   if (Status reserved = net::ReserveDescriptors(DescriptorReserveOf(config_)); !reserved.ok()) {
     return reserved;
   }
-  HF_RETURN_IF_ERROR(config_.etcd_endpoints.empty() ? CheckNewLogOfServer(config_) : Status());
+  if (config_.etcd_endpoints.empty()) {
+    HF_RETURN_IF_ERROR(CheckNewLogOfServer(config_));
+  }
   HF_ASSIGN_OR_RETURN(access_, AccessControl::Open(config_));
   files_ = std::make_unique<storage::PosixFileSystem>();
-  HF_RETURN_IF_ERROR(config_.audit_log.empty() ? Status() : OpenAuditLog());
+  if (!config_.audit_log.empty()) {
+    HF_RETURN_IF_ERROR(OpenAuditLog());
+  }
   telemetry_ = std::make_unique<observe::Telemetry>(
       observe::TelemetryOptions{.hot_resources = config_.hot_resources,
                                 .recommended_ttl_min = RecommendedTtlMin(config_),
