@@ -88,6 +88,7 @@ add_folders(programs bench dynamodb orders launcher)
 # Test doubles and simulators, which no installed program links.
 add_folders(common storage/testing)
 add_folders(service journal/testing replication/testing cluster/testing)
+add_folders(admin testing)
 add_folders(tools check/testing sim orders_sim)
 
 include(HoldfastClientLibrary)

@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/errors.h"
 #include "holdfast/client.h"
 #include "service/cluster/setup/admin_folder.h"
 #include "service/cluster/supervisor/control_client.h"
@@ -58,22 +57,5 @@ class Connections {
   std::map<std::string, std::unique_ptr<Supervisors>> supervisors_;
   std::map<std::pair<std::vector<std::string>, Purpose>, std::unique_ptr<client::Client>> clients_;
 };
-
-// Calls `send` for each machine until one succeeds. The error is kUnsupported only if every machine
-// has given that one.
-template <typename Send>
-auto SendToAny(const cluster::Machines& machines, const Send& send) {
-  decltype(send(machines.front())) result = UnavailableError("the cluster has no quorum");
-  for (const cluster::Machine& machine : machines) {
-    auto sent = send(machine);
-    if (sent.ok()) {
-      return sent;
-    }
-    if (&machine == &machines.front() || sent.error().code != ErrorCode::kUnsupported) {
-      result = std::move(sent);
-    }
-  }
-  return result;
-}
 
 }  // namespace holdfast::admin

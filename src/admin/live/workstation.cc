@@ -29,12 +29,7 @@ Result<client::ClientOptions> ReadApiOptions(const AdminFolder& root) {
 
 Status Workstation::ReadTargets(const std::optional<std::string>& only) {
   HF_ASSIGN_OR_RETURN(const FolderFacts folder, ReadFolder(connections_));
-  for (const auto& [name, machines] : folder.clusters) {
-    if (only.value_or(name) == name) {
-      targets_.insert(name == cluster::kGlobalName ? targets_.begin() : targets_.end(),
-                      {name, machines, EndpointsOf(machines)});
-    }
-  }
+  targets_ = folder.ListTargets(only);
   return {};
 }
 

@@ -22,10 +22,6 @@ constexpr std::array kStageTitles = {
     "", "step 1: the machines trust the new CA", "step 2: the machines get new keys",
     "step 3: the machines refuse the old CA", "step 4: the API gets new keys"};
 
-std::string NodeAuthorityOf(const ClusterFacts& cluster) {
-  return cluster.is_global() ? cluster::kGlobalAuthority : cluster::kNodeAuthority;
-}
-
 std::vector<std::string> ListNodeAuthorities(const Facts& facts) {
   if (facts.global() == nullptr) {
     return {cluster::kNodeAuthority};
@@ -88,7 +84,7 @@ CaStage StageOf(const Facts& facts, const ClusterFacts& cluster, const Machine& 
     return authority.next.empty() && is_late ? authority.current : authority.next;
   };
   const Credentials& credentials = *cluster.credentials.at(machine.name);
-  const CaStage stage = StageOf(credentials.node, newest(NodeAuthorityOf(cluster)));
+  const CaStage stage = StageOf(credentials.node, newest(NodeAuthorityOf(cluster.name)));
   if (!credentials.tier.has_value()) {
     return stage;
   }
@@ -234,7 +230,8 @@ void ReplaceCaPlanner::PlanTrust(const Facts& facts, Plan& plan) const {
     return;
   }
   for (const ClusterFacts& each : facts.clusters) {
-    const std::set<std::string> trusted = facts.folder.AuthorityOf(NodeAuthorityOf(each)).trusted;
+    const std::set<std::string> trusted =
+        facts.folder.AuthorityOf(NodeAuthorityOf(each.name)).trusted;
     for (const Machine& host : each.is_global() ? VotersOn(request_.hosts) : request_.hosts) {
       const auto machine = std::ranges::find(each.machines, host.PeerUrl(), &Machine::PeerUrl);
       if (machine == each.machines.end() || !each.credentials.contains(machine->name)) {

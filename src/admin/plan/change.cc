@@ -179,10 +179,13 @@ Status Change::OnPlannedResult(const Step& step, const Result<Effect>& result, B
   if (!handled.ok()) {
     return Await({name, handled.error().message, expiry}, now);
   }
+  // A step that comes again and again must not keep the command from timing out.
+  const bool is_repeated =
+      std::exchange(last_taken_, name) == name || (step.Is<StoreRecord>() && taken_.contains(name));
   if (batch_ == Batch::kPlanned && result.ok()) {
     taken_.insert(name);
   }
-  if (std::exchange(last_taken_, name) == name) {
+  if (is_repeated) {
     return Await({name, "this has yet to take effect: " + step.Describe(), expiry}, now);
   }
   progress_at_ = now;

@@ -8,6 +8,7 @@
 #include "common/base/check.h"
 #include "service/cluster/health.h"
 #include "service/cluster/maintenance.h"
+#include "service/cluster/setup/authorities.h"
 
 namespace holdfast::admin {
 namespace {
@@ -135,6 +136,21 @@ std::string ClusterFacts::Qualify(const std::string& text) const {
 
 FolderAuthority FolderFacts::AuthorityOf(const std::string& name) const {
   return authorities.contains(name) ? authorities.at(name) : FolderAuthority();
+}
+
+std::vector<Target> FolderFacts::ListTargets(const std::optional<std::string>& only) const {
+  std::vector<Target> targets;
+  for (const auto& [name, machines] : clusters) {
+    if (only.value_or(name) == name) {
+      targets.insert(name == cluster::kGlobalName ? targets.begin() : targets.end(),
+                     {name, machines, EndpointsOf(machines)});
+    }
+  }
+  return targets;
+}
+
+std::string NodeAuthorityOf(const std::string& cluster) {
+  return cluster == cluster::kGlobalName ? cluster::kGlobalAuthority : cluster::kNodeAuthority;
 }
 
 const ClusterFacts* Facts::Find(const std::string& name) const {

@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "admin/plan/record.h"
@@ -119,6 +120,8 @@ struct FolderAuthority {
   std::set<std::string> trusted;
   std::string next;         // The CA that is to replace the current one, or an empty string.
   bool has_issued = false;  // Machines may have keys from the next CA.
+
+  bool operator==(const FolderAuthority&) const = default;
 };
 
 struct FolderFacts {
@@ -131,6 +134,8 @@ struct FolderFacts {
   std::map<std::string, FolderAuthority> authorities;  // The keys are "node", "api" and "global".
 
   FolderAuthority AuthorityOf(const std::string& name) const;
+  // Returns where a command begins to look. Without `only`, that is at all clusters.
+  std::vector<Target> ListTargets(const std::optional<std::string>& only) const;
 };
 
 struct Facts {
@@ -154,5 +159,25 @@ struct Facts {
   Status region_list;  // It fails unless `clusters` is known to have every region of the tier.
   Status folder_age;   // It fails if the folder is too old to be brought up to date.
 };
+
+// Returns the name of the CA that issues the certificates of this cluster's machines.
+std::string NodeAuthorityOf(const std::string& cluster);
+
+// Calls `send` for each machine until one succeeds. The error is kUnsupported only if every machine
+// has given that one.
+template <typename Send>
+auto SendToAny(const Machines& machines, const Send& send) {
+  decltype(send(machines.front())) result = UnavailableError("the cluster has no quorum");
+  for (const Machine& machine : machines) {
+    auto sent = send(machine);
+    if (sent.ok()) {
+      return sent;
+    }
+    if (&machine == &machines.front() || sent.error().code != ErrorCode::kUnsupported) {
+      result = std::move(sent);
+    }
+  }
+  return result;
+}
 
 }  // namespace holdfast::admin

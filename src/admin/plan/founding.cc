@@ -205,24 +205,33 @@ void FoundPlanner::PlanIdentities(const Facts& facts, Plan& plan) {
                    kRefusalDelay}});
   }
   for (const ClusterFacts* each : lists.empty() ? Clusters() : fresh) {
-    plan.AddWait(*each,
-                 {"all regions list it", WhyNotListed(facts, *each), Wait::Expiry::kUnknown});
-    if (const Record* record = facts.global_record(); record != nullptr && !source.list.empty()) {
-      Record marked = *record;
-      marked.joining.try_emplace(each->name, each->machines);
-      plan.AddRecord(*facts.global(), std::move(marked), "that " + each->name + " is new");
-    }
-    if (plan.empty()) {
-      new_.insert(each->name);
-    }
-    // A command that changes identities may have reached the new cluster first.
-    IdentityList wanted = source.list;
-    for (const std::string& name : ListNewer(source, *each->identities)) {
-      wanted[name] = each->identities->list.at(name);
-    }
-    const std::vector<std::string> revoked =
-        Planted(Bug::kCopyOmitsRevocations) ? std::vector<std::string>() : ListAllRevoked(facts);
-    PlanCopy(wanted, revoked, *each, seed_, plan);
+    PlanFilling(facts, source, *each, plan);
+  }
+}
+
+void FoundPlanner::PlanFilling(const Facts& facts, const Identities& source,
+                               const ClusterFacts& fresh, Plan& plan) {
+  plan.AddWait(fresh, {"all regions list it", WhyNotListed(facts, fresh), Wait::Expiry::kUnknown});
+  // A command that changes identities may have reached the new cluster first.
+  IdentityList wanted = source.list;
+  for (const std::string& name : ListNewer(source, *fresh.identities)) {
+    wanted[name] = fresh.identities->list.at(name);
+  }
+  const std::vector<std::string> revoked =
+      Planted(Bug::kCopyOmitsRevocations) ? std::vector<std::string>() : ListAllRevoked(facts);
+  Plan copy = plan.CreateEmpty();
+  PlanCopy(wanted, revoked, fresh, seed_, copy);
+  if (copy.empty()) {
+    return;
+  }
+  new_.insert(fresh.name);
+  if (facts.global_record() != nullptr) {
+    Record record = *facts.global_record();
+    record.joining.try_emplace(fresh.name, fresh.machines);
+    plan.AddRecord(*facts.global(), std::move(record), "that " + fresh.name + " is new");
+  }
+  for (const Step& step : copy.steps()) {
+    plan.Add(step);
   }
 }
 

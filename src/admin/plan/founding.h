@@ -37,6 +37,8 @@ class FoundPlanner final : public Planner {
   bool IsNew(const Facts& facts, const ClusterFacts& cluster) const;
   void PlanJoining(const Facts& facts, Plan& plan) const;
   void PlanIdentities(const Facts& facts, Plan& plan);
+  void PlanFilling(const Facts& facts, const Identities& source, const ClusterFacts& fresh,
+                   Plan& plan);
 
   const std::string seed_;
   const std::optional<std::string> region_;

@@ -38,7 +38,7 @@ class IdentityPlanner final : public Planner {
   const ChangeIdentity change_;
   std::map<std::string, Result<client::IdentityResult>> results_;  // The keys name the clusters.
   Status revoked_;  // It fails if a cluster has revoked the token that is to be added.
-  Status unread_;  // It fails if the last look could have overlooked a region or a token.
+  Status unread_;   // It fails if the last look could have overlooked a region or a token.
   bool has_several_ = false;
 };
 

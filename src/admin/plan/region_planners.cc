@@ -7,8 +7,21 @@
 #include "common/base/status_macros.h"
 
 namespace holdfast::admin {
+namespace {
 
 using client::SteerOutcome;
+
+// A region that does not respond may be known only by some of its addresses.
+bool HasOtherMachines(const Facts& facts, const ClusterFacts& region, const Machines& machines) {
+  if (region.is_found()) {
+    return region.machines != machines;
+  }
+  return HasRun(facts, region) && std::ranges::none_of(machines, [&](const Machine& machine) {
+           return std::ranges::contains(region.machines, machine.PeerUrl(), &Machine::PeerUrl);
+         });
+}
+
+}  // namespace
 
 Status AddRegionPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) {
   if (!facts.folder.sites.has_value()) {
@@ -21,8 +34,7 @@ Status AddRegionPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) 
     return {};
   }
   const ClusterFacts* known = facts.Find(name_);
-  if (known != nullptr && known->machines != machines_ &&
-      (known->is_found() || HasRun(facts, *known))) {
+  if (known != nullptr && HasOtherMachines(facts, *known, machines_)) {
     return InvalidArgument("REGION", "NAME=HOST,...", name_ + " has other machines");
   }
   cluster::Sites sites = facts.DescribeSites();

@@ -142,6 +142,9 @@ class Plan {
   // `taken` identifies the steps of this command that have succeeded, and must outlive the plan.
   explicit Plan(const std::set<std::string>& taken) : taken_(taken) {}
 
+  // Returns a plan for the same command, without any step.
+  Plan CreateEmpty() const { return Plan(taken_); }
+
   void Add(Step step) { steps_.push_back(std::move(step)); }
   // Adds a step whose effect cannot be observed, unless it has been taken.
   void AddOnce(Step step);

@@ -1,0 +1,481 @@
+#include "admin/testing/simulation.h"
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "admin/plan/certificate_planners.h"
+#include "admin/plan/identity_planners.h"
+#include "admin/plan/status.h"
+#include "admin/testing/model_command.h"
+#include "admin/testing/token_checker.h"
+#include "admin/testing/workload.h"
+
+namespace holdfast::admin {
+namespace {
+
+using cluster::ModelCluster;
+
+constexpr Duration kFaultTime = Seconds(400);
+constexpr Duration kCommandTimeout = Seconds(45);
+constexpr int kRepetitionsMax = 24;
+
+struct Administrator {
+  std::string name;
+  ModelWorkstation workstation;
+  std::unique_ptr<ModelCommand> command = {};
+  std::shared_ptr<Planner> planner = {};
+  Task task = {};
+  BootTime began{};
+  BootTime paused_until{};
+};
+
+class Simulation {
+ public:
+  explicit Simulation(std::uint32_t seed)
+      : world_(seed), workload_(world_, /*has_regions=*/seed % 4 != 0) {
+    const ModelWorkstation first(world_, workload_.PlanFirstLayout());
+    administrators_.push_back({"ann", first});
+    administrators_.push_back({"bob", first});
+    copies_.push_back(first);
+    for (const auto& [machine, roles] : first.machine_folders()) {
+      InstallLater(roles);
+    }
+    Open({.kind = Task::Kind::kFound, .text = "found"});
+  }
+
+  SimulationResult Run() {
+    world_.set_has_faults(true);
+    for (const BootTime end = world_.now() + kFaultTime; world_.now() < end && IsSound();) {
+      InjectFault();
+      for (Administrator& each : administrators_) {
+        Direct(each);
+      }
+      Tick();
+    }
+    world_.set_has_faults(false);
+    Finish();
+    return {world_.findings().violation, world_.findings().events, trace_ + world_.Describe()};
+  }
+
+ private:
+  bool IsSound() const { return world_.findings().violation.empty(); }
+  void Trace(const std::string& text) {
+    trace_ += fmt::format("{} {}\n", ToMillis(world_.now().time_since_epoch()) / 1000, text);
+  }
+  void Note(const std::string& event, const std::string& subject) {
+    world_.Count(event);
+    Trace(event + " " + subject);
+  }
+  void Later(Duration most, std::function<void()> action) {
+    const auto delay = static_cast<std::int64_t>(world_.random()() % 1000);
+    later_.emplace(world_.now() + most * delay / 1000, std::move(action));
+  }
+
+  void Tick();
+  void InstallLater(const ModelWorkstation::Roles& roles);
+  void Open(Task task);
+
+  // These four are the administrators' part.
+  void Direct(Administrator& administrator);
+  void Start(Administrator& administrator, const Task& task);
+  void Advance(Administrator& administrator);
+  void Conclude(Administrator& administrator, Status outcome);
+  void CheckTurns(const ModelCommand& command, const Step& step);
+  bool IsLockedOut(const ModelWorkstation& workstation) const;
+  void StopMachines(const std::string& region);
+
+  void InjectFault();
+  void InjectDisaster();
+  bool MayLoseDisk(const std::string& machine) const;
+  void RestoreOnWipedMachine(const std::string& cluster, const std::string& machine);
+  void RestoreRegion(const std::string& region);
+  void LoseRegion(const std::string& region);
+
+  void RunToEnd(Administrator& administrator, const Task& task);
+  void Finish();
+
+  ModelWorld world_;
+  Workload workload_;
+  TokenChecker tokens_{world_};
+  std::deque<Administrator> administrators_;
+  std::vector<ModelWorkstation> copies_;  // Older copies of the folder.
+  std::vector<Task> open_;
+  std::optional<Task> next_;  // It is opened once no other change of the structure is open.
+  std::uint64_t tasks_ = 0;
+  std::multimap<BootTime, std::function<void()>> later_;
+  std::set<std::string> down_;
+  bool awaits_disaster_ = false;
+  // The commands that have changed each etcd, in the order of their first steps.
+  std::map<std::uint64_t, std::vector<std::string>> turns_;
+  std::string trace_;
+};
+
+void Simulation::Tick() {
+  while (!later_.empty() && later_.begin()->first <= world_.now()) {
+    later_.extract(later_.begin()).mapped()();
+  }
+  for (Administrator& each : administrators_) {
+    if (each.command != nullptr && world_.now() >= each.paused_until) {
+      Advance(each);
+    }
+  }
+  world_.Tick();
+  tokens_.Check(workload_.ListClusters());
+}
+
+void Simulation::InstallLater(const ModelWorkstation::Roles& roles) {
+  Later(Seconds(6), [this, roles] {
+    for (const auto& [cluster, role] : roles) {
+      world_.Install(cluster, role);
+    }
+  });
+}
+
+void Simulation::Open(Task task) {
+  task.number = ++tasks_;
+  for (Task& other : open_) {
+    if (task.ChangesStructure() && other.ChangesStructure()) {
+      task.is_contested = other.is_contested = true;
+    }
+  }
+  if (task.kind == Task::Kind::kAddRegion) {
+    StopMachines(task.name);  // The manual asks for that before a name is used again.
+  }
+  if (task.kind == Task::Kind::kIdentity) {
+    tokens_.OnOpened(task.number, task.identity, workload_.ListClusters());
+  }
+  open_.push_back(std::move(task));
+}
+
+void Simulation::StopMachines(const std::string& region) {
+  for (const cluster::ModelHost& host : world_.Touch(region).hosts.hosts()) {
+    world_.Apply(host.folder.self.name, &ModelCluster::Stop);
+    down_.erase(host.folder.self.name);
+    world_.Touch(region).hosts.Wipe(world_.FindHost(region, host.folder.self.name).value_or(0));
+  }
+}
+
+bool Simulation::IsLockedOut(const ModelWorkstation& workstation) const {
+  return std::ranges::any_of(workload_.ListClusters(), [&](const std::string& cluster) {
+    const Machines machines = world_.ListMachines(cluster);
+    return !machines.empty() && std::ranges::none_of(machines, [&](const Machine& machine) {
+      return workstation.Reaches(cluster, machine.name);
+    });
+  });
+}
+
+void Simulation::Direct(Administrator& administrator) {
+  if (administrator.command != nullptr) {
+    if (world_.OneIn(50)) {
+      Note("interruption", administrator.name);
+      administrator.command.reset();
+    } else if (world_.now() >= administrator.paused_until && world_.OneIn(300)) {
+      Note("pause", administrator.name);
+      administrator.paused_until = world_.now() + Claims::kLapseTime + Seconds(10);
+    }
+    return;
+  }
+  if (!world_.OneIn(4)) {
+    return;
+  }
+  Administrator& other = administrators_[&administrator == &administrators_.front() ? 1 : 0];
+  ModelWorkstation& own = administrator.workstation;
+  if (IsLockedOut(own) && !world_.OneIn(4)) {
+    own = other.workstation;
+  } else if (world_.OneIn(12)) {
+    copies_.push_back(own);
+  } else if (const ModelWorkstation old = workload_.Pick(copies_);
+             world_.OneIn(4) && old.folder().authorities == own.folder().authorities) {
+    Note("old folder", administrator.name);
+    own = old;
+  }
+  if (next_.has_value() && std::ranges::none_of(open_, &Task::ChangesStructure)) {
+    Open(*std::exchange(next_, std::nullopt));
+  }
+  if (!open_.empty() && world_.OneIn(2)) {
+    // An administrator who sees a colleague at work on an identity leaves it alone.
+    if (const Task task = workload_.Pick(open_);
+        task.ChangesStructure() || other.command == nullptr || other.task.number != task.number) {
+      Start(administrator, task);
+    }
+  } else if (const std::optional<Task> task = workload_.Choose(open_);
+             task.has_value() &&
+             !(task->ChangesStructure() && (next_.has_value() || awaits_disaster_))) {
+    Open(*task);
+    Start(administrator, open_.back());
+  }
+}
+
+void Simulation::Start(Administrator& administrator, const Task& task) {
+  const MachinesRequest& machines = task.machines;
+  Trace(fmt::format("{} starts {} {} {} {}{}{} {} {} {}", administrator.name, task.number,
+                    task.text, task.name, FormatMachines(machines.add),
+                    fmt::join(machines.remove, ","), machines.replace,
+                    machines.with.value_or(Machine()).name, task.identity.request.name,
+                    task.identity.request.token_sha256.substr(0, 12)));
+  // The profile of a region exists only once a command has brought the folder up to date.
+  if (task.only.has_value() && !administrator.workstation.folder().clusters.contains(*task.only)) {
+    Start(administrator, {.kind = Task::Kind::kStatus, .text = "status"});
+    return;
+  }
+  const Claim claim{.id = world_.CreateId(),
+                    .user = administrator.name,
+                    .host = administrator.name,
+                    .command = task.text};
+  administrator.task = task;
+  administrator.began = world_.now();
+  administrator.paused_until = {};
+  administrator.planner = workload_.CreatePlanner(task, administrator.workstation, claim.owner());
+  administrator.command =
+      std::make_unique<ModelCommand>(world_, administrator.workstation, administrator.planner,
+                                     task.only, ChangeOptions{claim, kCommandTimeout});
+}
+
+void Simulation::CheckTurns(const ModelCommand& command, const Step& step) {
+  const cluster::Observation& seen = command.change().facts().Find(step.cluster)->seen;
+  std::vector<std::string>& turns = turns_[seen.view.value_or(cluster::View()).etcd_id];
+  if (turns.empty() || turns.back() != command.id()) {
+    world_.Require(!std::ranges::contains(turns, command.id()), "one command changes at a time");
+    turns.push_back(command.id());
+  }
+}
+
+void Simulation::Advance(Administrator& administrator) {
+  std::set<std::string> running;
+  for (const Administrator& each : administrators_) {
+    if (each.command != nullptr) {
+      running.insert(each.command->id());
+    }
+  }
+  for (const Step& step : administrator.command->Advance(running)) {
+    if (!step.Is<StoreRecord>()) {
+      Trace(fmt::format("  {} {}", administrator.name, step.Identify()));
+    } else if (!step.notice.empty()) {
+      Note("takeover", administrator.name);
+    }
+    if (step.Is<StoreMachines, RemoveMember, InstallCredentials>()) {
+      CheckTurns(*administrator.command, step);
+    } else if (const auto* request = std::get_if<AskToInstall>(&step.action)) {
+      for (const Machine& machine : request->machines) {
+        InstallLater(administrator.workstation.machine_folders().at(machine.name));
+      }
+    }
+  }
+  if (const std::optional<Status> outcome = administrator.command->change().outcome()) {
+    Conclude(administrator, *outcome);
+  }
+}
+
+void Simulation::Conclude(Administrator& administrator, Status outcome) {
+  const Task& task = administrator.task;
+  const auto open = std::ranges::find(open_, task.number, &Task::number);
+  if (const auto* planner = dynamic_cast<IdentityPlanner*>(administrator.planner.get());
+      planner != nullptr && outcome.ok()) {
+    outcome = planner->CheckComplete();
+    outcome = outcome.ok() && !planner->result().ok() ? planner->result().error() : outcome;
+  }
+  if (const auto* planner = dynamic_cast<ReplaceCaPlanner*>(administrator.planner.get());
+      planner != nullptr && outcome.ok() &&
+      planner->ending() != ReplaceCaPlanner::Ending::kFinished) {
+    outcome = BusyError("it waits for the clients");
+  }
+  Trace(fmt::format("{} ends {}: {}", administrator.name, task.number,
+                    outcome.ok() ? "done" : outcome.error().message));
+  if (task.kind == Task::Kind::kStatus && open_.empty() && !world_.has_faults()) {
+    for (const std::string& problem :
+         DescribeHealth(administrator.command->change().facts()).problems) {
+      Trace(problem);
+      world_.Require(problem.contains("half of the voters"), "all clusters become healthy");
+    }
+  }
+  administrator.command.reset();
+  if (!outcome.ok() && outcome.error().message.contains("one change at a time")) {
+    world_.Count("refusal of a second command");
+  }
+  if (open == open_.end()) {
+    return;
+  }
+  const bool is_refused = !outcome.ok() && (outcome.error().code == ErrorCode::kInvalidArgument ||
+                                            outcome.error().code == ErrorCode::kAlreadyExists);
+  const bool is_obsolete =
+      is_refused && (open->is_contested ? task.kind == Task::Kind::kMachines
+                                        : task.kind == Task::Kind::kFound && next_.has_value());
+  if (outcome.ok()) {
+    world_.Count(task.text);
+    world_.Require(task.kind != Task::Kind::kReplaceCa || !world_.AdmitsOutsider(),
+                   "new CAs lock all other machines out");
+    tokens_.OnFinished(task, administrator.began);
+  }
+  if (outcome.ok() || is_obsolete || (!outcome.ok() && IsRevokedToken(outcome.error()))) {
+    open_.erase(open);
+  }
+}
+
+// A disk is lost only while its clusters can bear that, because no command could prevent the rest.
+bool Simulation::MayLoseDisk(const std::string& machine) const {
+  return std::ranges::all_of(workload_.ListClusters(), [&](const std::string& cluster) {
+    const Machines machines = world_.ListMachines(cluster);
+    return !world_.FindHost(cluster, machine).has_value() ||
+           (machines.size() >= 3 && world_.sites().at(cluster).hosts.IsWhole());
+  });
+}
+
+// The operator believes the cluster lost. The machine's folder may list none of the others.
+void Simulation::RestoreOnWipedMachine(const std::string& cluster, const std::string& machine) {
+  world_.Apply(machine, &ModelCluster::Stop);
+  world_.Apply(machine, &ModelCluster::Wipe);
+  const std::size_t id = world_.FindHost(cluster, machine).value_or(0);
+  if (world_.Touch(cluster).hosts.Recover(id).ok()) {
+    Note("restore beside a quorum", machine);
+  }
+  world_.Apply(machine, &ModelCluster::Start);
+}
+
+void Simulation::RestoreRegion(const std::string& region) {
+  ModelCluster& hosts = world_.Touch(region).hosts;
+  const Machines machines = world_.ListMachines(region);
+  const auto id_of = [&](const Machine& each) {
+    return world_.FindHost(region, each.name).value_or(0);
+  };
+  for (const Machine& machine : machines) {
+    hosts.Stop(id_of(machine));
+  }
+  if (hosts.Recover(id_of(machines.front())).ok()) {
+    Note("restore of a region", region);
+    tokens_.OnRestored(region);
+    Open({.kind = Task::Kind::kSync, .text = "identity sync"});
+  }
+  for (const Machine& machine : machines) {
+    hosts.Start(id_of(machine));
+  }
+}
+
+// An administrator first tries to found the region again, and then removes and adds it.
+void Simulation::LoseRegion(const std::string& region) {
+  Note("loss of a region", region);
+  for (const Machine& machine : world_.ListMachines(region)) {
+    world_.Touch(region).hosts.Wipe(world_.FindHost(region, machine.name).value_or(0));
+  }
+  Open({.kind = Task::Kind::kRemoveRegion, .text = "region remove", .name = region});
+  next_ = workload_.CreateRegion(region);
+  Administrator& administrator = administrators_.front();
+  if (administrator.workstation.folder().authorities == copies_.front().folder().authorities) {
+    administrator.command.reset();
+    administrator.workstation = copies_.front();
+    Start(administrator, {.kind = Task::Kind::kFound, .text = "found"});
+  }
+}
+
+// It waits until nothing else is wrong, because the operator could not know what to do otherwise.
+void Simulation::InjectDisaster() {
+  const auto changes_structure = [](const Administrator& each) {
+    return each.command != nullptr && each.task.ChangesStructure();
+  };
+  const auto is_whole = [this](const auto& name) {
+    return world_.sites().at(name).hosts.IsWhole();
+  };
+  if (!down_.empty() || next_.has_value() || std::ranges::any_of(open_, &Task::ChangesStructure) ||
+      std::ranges::any_of(administrators_, changes_structure) || !tokens_.AreAllCurrent() ||
+      !std::ranges::all_of(workload_.ListClusters(), is_whole)) {
+    return;
+  }
+  awaits_disaster_ = false;
+  const std::string region = workload_.Pick(workload_.ListRegions());
+  const std::string machine = workload_.Pick(world_.ListMachines(region)).name;
+  if (MayLoseDisk(machine) && (region.empty() || world_.OneIn(2))) {
+    RestoreOnWipedMachine(region, machine);
+  } else if (!region.empty() && (region == "eu" || world_.OneIn(2))) {
+    RestoreRegion(region);
+  } else if (!region.empty()) {
+    LoseRegion(region);
+  }
+}
+
+void Simulation::InjectFault() {
+  if (awaits_disaster_) {
+    InjectDisaster();
+  }
+  if (!world_.OneIn(25) || std::ranges::contains(open_, Task::Kind::kFound, &Task::kind)) {
+    return;
+  }
+  const std::string cluster = workload_.Pick(workload_.ListClusters());
+  const Machines machines = world_.ListMachines(cluster);
+  if (machines.empty()) {
+    return;
+  }
+  const std::string machine = workload_.Pick(machines).name;
+  const auto choice = world_.random()() % 10;
+  if (choice < 3 && down_.empty() && MayLoseDisk(machine)) {
+    Note("wipe", machine);
+    world_.Apply(machine, &ModelCluster::Wipe);
+  } else if (choice == 3) {
+    awaits_disaster_ = true;
+  } else if (ModelLog* log = world_.FindNewestLog(cluster); choice < 7 && log != nullptr) {
+    world_.Touch(cluster).backup = log->identities;
+  } else if (down_.insert(machine).second) {
+    Note("crash", machine);
+    world_.Apply(machine, &ModelCluster::Stop);
+    Later(Seconds(15), [this, machine] {
+      if (down_.erase(machine) > 0) {
+        world_.Apply(machine, &ModelCluster::Start);
+      }
+    });
+  }
+}
+
+void Simulation::RunToEnd(Administrator& administrator, const Task& task) {
+  Start(administrator, task);
+  for (const BootTime end = world_.now() + Seconds(900);
+       administrator.command != nullptr && IsSound();) {
+    Tick();
+    world_.Require(world_.now() < end, "a command ends");
+  }
+}
+
+void Simulation::Finish() {
+  for (Administrator& each : administrators_) {
+    each.command.reset();
+  }
+  while (!later_.empty()) {
+    Tick();
+  }
+  for (int i = 0; (!open_.empty() || next_.has_value()) && i < kRepetitionsMax && IsSound(); ++i) {
+    if (next_.has_value() && std::ranges::none_of(open_, &Task::ChangesStructure)) {
+      Open(*std::exchange(next_, std::nullopt));
+    }
+    Administrator& administrator = administrators_[static_cast<std::size_t>(i / 2 % 2)];
+    const Administrator& other = administrators_[static_cast<std::size_t>(1 - i / 2 % 2)];
+    if (IsLockedOut(administrator.workstation)) {
+      administrator.workstation = other.workstation;
+    }
+    for (const Task& task : std::vector(open_)) {
+      RunToEnd(administrator, task);
+    }
+  }
+  world_.Require(open_.empty(), "a repeated command finishes");
+  for (Administrator& each : administrators_) {
+    if (!IsLockedOut(each.workstation) && IsSound()) {
+      RunToEnd(each, {.kind = Task::Kind::kStatus, .text = "status"});
+    }
+  }
+  world_.Require(!std::ranges::all_of(administrators_,
+                                      [this](auto& each) { return IsLockedOut(each.workstation); }),
+                 "some folder reaches the machines");
+  for (const std::string& cluster : workload_.ListClusters()) {
+    world_.Require(world_.sites().at(cluster).hosts.HasQuorum(), "no quorum is lost");
+  }
+}
+
+}  // namespace
+
+SimulationResult SimulateAdministrators(std::uint32_t seed) {
+  return Simulation(seed).Run();
+}
+
+}  // namespace holdfast::admin
