@@ -176,6 +176,16 @@ StartupPlan PlanLearner(const LocalFacts& local, const Observation& seen, const 
   return Take(Step::kAddLearner, record);
 }
 
+// This machine has followed a recovery, but only voters of an older cluster respond.
+std::string DescribeSilentRecovery(const Report& older, const Observation& seen) {
+  return fmt::format(
+      "a recovery has replaced the cluster of {}, and the recovered machine does not respond; "
+      "start it, or {}",
+      older.membership.name,
+      IsQuorumReported(seen) ? "wipe this machine to rejoin that cluster, which still has a quorum"
+                             : "stop the others and run `holdfast recover` again");
+}
+
 StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
   const Membership& own = local.membership;
   const Report* newest = seen.NewestCluster();
@@ -186,13 +196,7 @@ StartupPlan PlanJoining(const LocalFacts& local, const Observation& seen) {
     return PlanFounding(local, seen);
   }
   if (newest->membership.cluster.generation < own.cluster.generation) {
-    return Wait(fmt::format(
-        "a recovery has replaced the cluster of {}, and the recovered machine does not respond; "
-        "start it, or {}",
-        newest->membership.name,
-        IsQuorumReported(seen)
-            ? "wipe this machine to rejoin that cluster, which still has a quorum"
-            : "stop the others and run `holdfast recover` again"));
+    return Wait(DescribeSilentRecovery(*newest, seen));
   }
   const ClusterId& cluster = newest->membership.cluster;
   if (SeesOtherCluster(own.phase == Phase::kEmpty ? cluster : own.cluster, seen)) {
@@ -336,6 +340,10 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
         higher->membership.name, higher->last_token);
   } else if (SeesOtherCluster(own.cluster, seen)) {
     plan.problem = "the listed machines belong to different clusters; wipe those that are wrong";
+  } else if (const Report* newest = seen.NewestCluster();
+             view == nullptr && newest != nullptr &&
+             newest->membership.cluster.generation < own.cluster.generation) {
+    plan.problem = DescribeSilentRecovery(*newest, seen);
   } else if (view == nullptr && !seen.contacts.empty()) {
     plan.problem = "etcd has no quorum, so start the other machines" + AdviseRecovery(local, seen);
   } else if (local.member.has_value() && local.member->no_space) {
