@@ -51,7 +51,7 @@ AREAS = (
          "e2e.(lost_(server|cluster)|restore|chaos_restores)$ e2e.(directory|cluster_recover|own_etcd_recovery)$",
          "locks regions"),
     Area("unattended operation", r"src/service/(server/(api_cert|backup_|disk_|machine_)|observe/audit)|"
-         r"src/programs/holdfast/(audit|replace_ca)_|tests/e2e/cluster/soak",
+         r"src/programs/holdfast/(audit|certificate)_|tests/e2e/cluster/soak",
          "e2e.(unattended|lost_server|live_files|cluster_day_two)$ e2e.own_etcd_(unattended|replace_ca|soak)", "locks"),
     Area("backups over the API", r"src/.*(/backup_|_backup)", "e2e.(cluster_backup_api|rights_paths|chaos_restores)$",
          "locks"),
@@ -68,6 +68,9 @@ AREAS = (
     Area("Redis locks", r"src/service/(redis_locks|core/keys|front/resp)/",
          "e2e.(resp|redis|redlock|scripts|large_tokens)", "fencing locks"),
     Area("Kubernetes Leases", r"src/service/(core/)?kubernetes/", "e2e.kubernetes", "fencing"),
+    Area("administration", r"src/(admin/|programs/holdfast/admin_)",
+         "admin_testing e2e.own_etcd_(members|folders|replace_ca) e2e.regions_(runbooks|growth|sites) e2e.identities",
+         "locks regions"),
     Area("the supervisor", r"src/(service/cluster/|programs/holdfast/(cluster|bootstrap)_)",
          "e2e.own_etcd e2e.manual_(cluster|secure_setup)$ e2e.(chart_(founding|rollouts)|tarball)", "locks"),
     Area("the etcd client", r"src/service/replication/etcd/",

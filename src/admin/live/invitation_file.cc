@@ -83,10 +83,11 @@ Result<Invitation> InviteToCluster(const cluster::Path& config_path, Duration ti
 
 Result<std::vector<Invitation>> Invite(const std::string& config, const std::string& path,
                                        Duration timeout, const Notify& notify) {
+  HF_ASSIGN_OR_RETURN(const server::Config own, server::ReadConfig(config, {}));
   std::vector<cluster::Path> configs = {config};
   if (const cluster::Path voter =
           cluster::Path(config).parent_path() / cluster::kGlobalName / cluster::kConfigName;
-      cluster::Exists(voter)) {
+      own.global_follow_voters && cluster::Exists(voter)) {
     configs.push_back(voter);
   }
   std::vector<Invitation> invitations;

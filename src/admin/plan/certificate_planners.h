@@ -44,7 +44,7 @@ struct ReplaceCaRequest {
 
 // Every machine of every cluster reaches a stage before any begins the next, and one changes only
 // while all are healthy. How far the replacement has got is read from the machines' credentials.
-// docs/internals/protocols/supervisor.md explains the stages.
+// docs/internals/protocols/administration.md explains the stages.
 class ReplaceCaPlanner final : public Planner {
  public:
   // `owner` is named to other administrators.

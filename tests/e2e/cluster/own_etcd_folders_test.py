@@ -290,33 +290,32 @@ class Running(Case):
 
     def test_root_replaces_a_lost_workstation(self):
         """These are the steps of docs/operating/cluster.md."""
-        cluster = self.cluster(options=BILLING)
+        cluster = self.cluster(options=(*BILLING, "--alias", "locks.example", "--zone", "b.example=west", "--days", "90"))
         hosts, admin = [cluster[name] for name in "abc"], cluster.admin
-        lease = cluster.json("acquire", "held", "--ttl", "5m")["lease_id"]
+        lease = cluster.json("acquire", "held", "--ttl", "9m")["lease_id"]
         lost = admin.parent.rename(self.path("lost")) / "admin"
         self.assertTrue(hosts[0].json("cluster", "replace", "c.example", "--force")["healthy"])
 
-        self.init(cluster, "--nodes", "a.example,b.example,c.example")
-        for ours, theirs in (("ca.pem", "api"), ("ca/api-ca.pem", "api"), ("ca/node-ca.pem", "node")):
-            append(admin / ours, (hosts[0].folder / f"credentials/{theirs}-ca.pem").read_text())
+        hosts[1].json("cluster", "invite", self.path("invitation.json"))
+        names = ",".join(host.name for host in hosts)
+        adopt = ("cluster", "adopt", "--invitation", self.path("invitation.json"), "--dir", str(admin.parent))
+        self.assertIn("remove each machine that you do not trust", harness.run(*adopt, "a.example,b.example").err)
+        self.assertIn("replace the administrator's token", harness.run(*adopt, names, "--dry-run").out)
+        self.assertFalse(admin.exists())
+        answer = harness.run(*adopt, names, timeout=4 * machines.DEADLINE)
+        self.assertEqual((answer.code, "--clients-ready" in answer.out), (75, True), answer)
         for host in hosts:
-            shutil.copy(admin.parent / host.name / "credentials/admin.token", host.folder / "credentials")
-            host.process.send_signal(signal.SIGHUP)
             at = ("whoami", "--endpoints", host.name)
-            harness.wait_until(lambda: cluster.run(*at).code == 0, host.logged)
-            self.assertEqual(harness.run(*at, "--profile", str(lost)).code, NOT_PERMITTED)
-
-        for host in hosts:
-            append(host.folder / "credentials/node-ca.pem", (admin / "ca/node-ca.pem").read_text())
-            shutil.copytree(host.folder, admin.parent / host.name, dirs_exist_ok=True,
-                            ignore=shutil.ignore_patterns("data"))
-        for words, code in (((), 75), (("--clients-ready",), 0)):
-            call = self.in_background(cluster, "cluster", "replace-ca", *(host.name for host in hosts), *words)
-            answer = call.wait(timeout=4 * machines.DEADLINE)
-            self.assertEqual(answer.code, code, answer)
+            self.assertEqual((cluster.run(*at).code, harness.run(*at, "--profile", str(lost)).code), (0, NOT_PERMITTED))
+            self.assertFalse((host.data / "invitation.pem").exists())
+        for key in ("nodes", "aliases", "zones", "days"):
+            self.assertEqual(*(json.loads((each / "cluster.json").read_text())[key] for each in (admin, lost)))
+        self.assertIn("--clients-ready", cluster.run("cluster", "add", "d.example").err)
+        cluster.json("cluster", "replace-ca", names, "--clients-ready")
         self.assertIn("unreachable", harness.run("cluster", "status", "--profile", str(lost)).out)
         cluster.json("cluster", "add", "d.example", "--no-wait")
-        cluster.deploy("d")
+        hosts[0].wipe()
+        cluster.deploy("ad")
         cluster.wait_healthy()
         self.assertEqual(cluster.json("renew", "held", "--lease-id", lease)["outcome"], "RENEWED")
         cluster.json("acquire", "x", "--token-file", str(lost / "clients/billing/token"), "--endpoints", "d.example")

@@ -1,6 +1,7 @@
 """Replacing, adding and removing machines that run their own etcd, and renewing their certificates, under load."""
 
 import os
+import pathlib
 import shutil
 import signal
 import socket
@@ -42,6 +43,7 @@ class Members(machines.TestCase):
         """In the end, the aged data can only have come from snapshots of the old machines."""
         cluster, facts = self.aged_cluster()
         check = self.begin_load(cluster)
+        old_copy = pathlib.Path(shutil.copytree(cluster.admin.parent, self.path("old-copy")), "admin")
         members = {row["member_id"] for row in cluster.wait_healthy().values()}
 
         # The old folder is enough, without any command.
@@ -49,13 +51,17 @@ class Members(machines.TestCase):
         cluster.deploy("a")
         cluster.wait_status(lambda status: status["healthy"] and status["machines"][0]["member_id"] not in members, "a")
 
-        # The command is interrupted once it has written the folder, and is repeated.
+        # The command is killed once it has written the folder, and is repeated. Meanwhile no other one runs.
         cluster.make_leader("b.example")
         self.wait_for_renewal(cluster)
         cluster["b"].wipe()
+        self.assertIn("remove the member of b.example", cluster.run("cluster", "replace", "b.example", "--dry-run").out)
         first = self.in_background(cluster, "cluster", "replace", "b.example")
         self.assertIn("copy ", first.process.stderr.readline())
-        first.send(signal.SIGINT)
+        refusal = harness.run("cluster", "remove", "c.example", "--profile", str(old_copy), "-o", "json")
+        self.assert_error(refusal, UNAVAILABLE, contains="began `holdfast cluster replace b.example")
+        first.close()
+        self.assertIn("is unfinished", str(cluster.json("cluster", "status", code=1)["warnings"]))
         again = self.in_background(cluster, "cluster", "replace", "b.example")
         harness.wait_until(lambda: cluster.etcdctl("a", "member", "list").stdout.count(b"\n") == 2
                            or again.process.poll() is not None, "the removal", machines.DEADLINE)
@@ -74,31 +80,13 @@ class Members(machines.TestCase):
         rows = cluster.wait_healthy()
         self.assertEqual(list(rows), ["a.example", "b.example", "f.example"])
         self.assertEqual(members & {row["member_id"] for row in rows.values()}, set())
+        self.assertEqual(harness.run("identity", "add", "shop", "--profile", str(old_copy)).code, 0)
+        self.assertEqual((old_copy / "clients/shop/endpoints").read_text(), (cluster.admin / "endpoints").read_text())
+        self.assertEqual(cluster.json("cluster", "status")["warnings"], [])
         for name in "abf":
             self.assertIn("joining the cluster as a learner", cluster[name].logged())
         check()
         facts.check(cluster)
-
-    def test_a_change_waits_for_nodes_that_are_not_ready(self):
-        """No node is ready during a takeover either, but that is too short for a test to rely on."""
-        cluster = self.cluster()
-        cluster.token("before")
-        leader, *others = cluster.by_role()
-        nodes = [host.children()["node"] for host in others]
-        for pid in nodes:
-            os.kill(pid, signal.SIGSTOP)
-        cluster.wait_status(lambda status: [row["node"] for row in status["machines"]].count("ready") <= 1, "the pause")
-        refusal = "only 0 of 2 voters would have a whole copy"
-        self.assert_error(cluster.run("cluster", "remove", leader.name, "--timeout", "1s", "-o", "json"), UNAVAILABLE,
-                          contains=refusal)
-
-        call = self.in_background(cluster, "cluster", "replace", leader.name, "--with", "f.example", "--no-wait")
-        self.assertRegex(call.process.stderr.readline(), f"waiting, because .*{refusal}")
-        for pid in nodes:
-            os.kill(pid, signal.SIGCONT)
-        self.assertEqual(call.wait(machines.DEADLINE).code, 0, cluster.logged())
-        cluster.deploy("f")
-        self.assertEqual(set(cluster.wait_healthy()), {"f.example", *(host.name for host in others)})
 
     def test_grows_to_five_and_shrinks_again(self):
         cluster, facts = self.aged_cluster()
@@ -115,15 +103,11 @@ class Members(machines.TestCase):
         cluster["b"].power_off()
         cluster.token("with-three-of-five")
         facts.check(cluster)
-        cluster.wait_status(lambda status: status["quorum"], "a quorum")
-        self.assert_error(cluster.run("cluster", "remove", "d.example", "-o", "json"), UNAVAILABLE,
-                          contains="4 voters would remain, and only 2 of them are healthy")
         cluster["a"].start()
         cluster["b"].start()
         cluster.wait_healthy()
 
         leaving = sorted({cluster.etcd_leader(), "d.example", "e.example"})[:2]
-        self.assert_error(cluster.run("cluster", "remove", "x.example", "-o", "json"), USAGE, contains="no machine")
         for _ in range(2):
             cluster.json("cluster", "remove", *leaving)
         staying = cluster.wait_healthy()

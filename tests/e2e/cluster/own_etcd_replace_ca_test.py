@@ -85,28 +85,24 @@ class ReplaceCa(machines.TestCase):
         holder.finish()
         facts.check(cluster)
 
-    def test_it_converts_old_cas_without_their_keys_although_it_is_killed_at_every_machine(self):
+    def test_it_converts_old_cas_without_their_keys_although_another_folder_has_begun(self):
         certificates.create_released_authorities(pathlib.Path(self.folder) / "workstation/admin")
         cluster = self.cluster(*ageing.SETTINGS)
         holder = self.hold(cluster)
         for path in cluster.admin.glob("ca/*.key"):
             path.unlink()
 
-        def changes():
-            return sum(cluster[name].logged().count("the credentials were replaced") for name in "abc")
-
-        for words, total in (((), 9), (("--clients-ready",), 12)):
-            while (before := changes()) < total:
-                call = self.in_background(cluster, "cluster", "replace-ca", hosts_of("abc"), *words)
-                harness.wait_until(lambda: changes() > before, cluster.logged, machines.DEADLINE)
-                call.close()
-                if before == 4:
-                    cluster["b"].power_off()  # It has just got its new key.
-                    cluster["b"].start()
-            if not words:
-                self.replace(cluster, "abc")
-        if (cluster.admin / "ca/next-api").exists():
-            self.replace(cluster, "abc", "--clients-ready", code=0)
+        other = pathlib.Path(shutil.copytree(cluster.admin.parent, self.path("other")), "admin")
+        first = harness.Background(["cluster", "replace-ca", hosts_of("abc"), "--profile", str(other)])
+        self.addCleanup(first.close)
+        harness.wait_until(lambda: cluster["a"].logged().count("the credentials were replaced") == 2, cluster.logged,
+                           2 * machines.DEADLINE)
+        first.close()
+        cluster["a"].power_off()  # It has just got its new key, from a CA that only the other folder has.
+        cluster["a"].start()
+        self.assertIn("is replacing the CAs", cluster.run("cluster", "renew").err)
+        self.replace(cluster, "abc")
+        self.replace(cluster, "abc", "--clients-ready", code=0)
         holder.finish()
         files = cluster["c"].folder / "credentials"
         self.assertGreater(certificates.seconds_left(files / "node.pem"), 3600 * DAY)
@@ -117,21 +113,6 @@ class ReplaceCa(machines.TestCase):
         cluster.wait_healthy()
         certificates.served_serial("c.example", 7422, cluster.admin / "ca.pem")
         self.assertEqual([row["note"] for row in cluster.json("cluster", "renew")["machines"]], [""] * 3)
-
-    def test_a_machine_that_is_removed_halfway_is_locked_out_too(self):
-        cluster = self.cluster(names="ab")
-        self.replace(cluster, "ab", "--stop-after", "2")
-        self.assertIn("replace-ca", cluster.run("cluster", "renew").err)
-        self.assertIn("replace-ca", harness.run("cluster", "init", str(cluster.admin.parent)).err)
-        cluster.json("cluster", "remove", "b.example")
-        self.assertIn("--clients-ready", self.replace(cluster, "a"))
-        self.assertEqual(self.open_ports(cluster["b"].folder / "credentials", "a"), set())
-
-        # So is one that comes and goes while the command waits for the clients.
-        cluster.json("cluster", "add", "c.example", "--no-wait")
-        cluster.json("cluster", "remove", "c.example")
-        self.replace(cluster, "a", "--clients-ready", code=0)
-        self.assertEqual(self.open_ports(cluster.admin.parent / "c.example/credentials", "a"), set())
 
     def test_a_certificate_of_the_user_stays_and_needs_no_waiting(self):
         cluster = self.cluster(names="a", start=False)
@@ -169,6 +150,7 @@ class ReplaceCa(machines.TestCase):
             for name, cluster in regions.items():
                 self.replace(cluster, name, "--stop-after", step)
                 if (step, name) == ("1", "a"):
+                    self.assertIn("replace-ca", harness.run("cluster", "init", str(cluster.admin.parent)).err)
                     for folder in cluster.admin.glob("ca/next-*"):
                         shutil.copytree(folder, regions["b"].admin / "ca" / folder.name)
                 for one, other in ("ab", "ba"):

@@ -6,8 +6,10 @@ The workstation is a site of its own, so the administrator's commands cross the 
 import contextlib
 import json
 import pathlib
+import ssl
 import subprocess
 import sys
+import urllib.request
 from collections.abc import Sequence
 from typing import Any
 
@@ -99,6 +101,15 @@ class Deployment(machines.Cluster):
 
     def voters(self) -> list[str]:
         return sorted(row["name"][0] for row in self.status()["machines"] if row["cluster"] == "global")
+
+    def list_revoked(self, cluster: str) -> str:
+        """Returns the response in which the cluster lists the hashes of its revoked tokens."""
+        address = (self.profile(cluster) / "endpoints").read_text().strip().split(",")[0]
+        request = urllib.request.Request(f"https://{address}/v1/identities/revoked-tokens", headers={
+            "Authorization": "Bearer " + (self.admin / "token").read_text().strip()})
+        handler = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.admin / "ca.pem"))
+        with urllib.request.build_opener(handler, urllib.request.ProxyHandler({})).open(request) as response:
+            return str(response.read().decode())
 
     def agent(self, host: str, profile: pathlib.Path, *words: str) -> harness.Daemon:
         agent = harness.Daemon(str(self.folder / f"agent-{host}.log"))

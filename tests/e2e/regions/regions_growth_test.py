@@ -1,6 +1,7 @@
 """Regions of three machines with a witness, a running cluster that becomes a region, and the folders of both."""
 
 import functools
+import hashlib
 import os
 import pathlib
 import shlex
@@ -11,7 +12,7 @@ from lib import ageing, harness, machines, sites
 
 LAYOUT = {"eu": "abch", "us": "def", "witness": "g"}
 REGIONS = ("--round-trip", "150ms", "--region", "us=" + sites.hosts_of("def"), "--witness", "g.example")
-FAILED, USAGE, NOT_DONE = 1, 64, 75
+FAILED, USAGE, NOT_DONE, NOT_PERMITTED = 1, 64, 75, 77
 
 
 def are_nodes_ready(name, status):
@@ -157,6 +158,7 @@ class Running(Case):
                                token=(world.admin / "token").read_text().strip(),
                                etcdctl_flags=world["a"].etcdctl_flags())
         facts, holder = ageing.age(access), self.hold(world)
+        old_copy = pathlib.Path(shutil.copytree(world.admin.parent, self.path("old-copy")), "admin")
 
         for _ in range(2):
             world.init("--round-trip", "50ms", "--region", "us=d.example", "--region", "eu", "--witness", "g.example")
@@ -177,15 +179,16 @@ class Running(Case):
         world.json("acquire", "y", "--profile", str(world.admin / "clients/shop"))
         self.assertIn("former", str(world.json_in("us", "identity", "list", "--removed")))
 
-        # Only the first region knows that this token was revoked.
+        # The new clusters have learned that this token was revoked.
         self.assertIn("was revoked", world.json("identity", "add", "former", code=USAGE)["error"]["message"])
-        world.wait_healthy()
+        self.assertIn(hashlib.sha256((world.admin / "clients/former/token").read_bytes().strip()).hexdigest(),
+                      world.list_revoked("us"))
 
-        # An interrupted founding leaves these files, which must cost no identity.
-        for name in ("eu", "us", "global"):
-            (world.profile(name) / "needs-identities").touch()
-        world.json("cluster", "found")
-        world.json_in("us", "acquire", "z", identity="shop")
+        # A copy of the folder from before the regions cannot change machines, but reaches all regions' identities.
+        self.assertIn("from before the cluster became", world.run("cluster", "renew", "--profile", str(old_copy)).err)
+        world.json("identity", "remove", "shop", "--profile", str(old_copy))
+        world.json_in("us", "acquire", "z", identity="shop", code=NOT_PERMITTED)
+        world.wait_healthy()
 
     def test_a_region_that_cannot_reach_its_tier_is_not_healthy(self):
         cluster = self.cluster("--region", "eu", "--global", "f.example:2379", names="a", start=False)

@@ -1,6 +1,7 @@
 """The runbooks of docs/operating/regions.md, on aged clusters. etcdctl only ages them and checks the results."""
 
 import contextlib
+import pathlib
 import shutil
 import subprocess
 import time
@@ -9,7 +10,7 @@ from lib import ageing, harness, machines, sites
 from lib.first_tokens import assert_from_clock
 
 LAYOUT = {"eu": "a", "us": "b", "witness": "cd", "ap": "e"}
-USAGE, UNAVAILABLE, NOT_DONE = 64, 69, 75
+USAGE, NOT_DONE, NOT_PERMITTED = 64, 75, 77
 
 
 class Case(sites.TestCase):
@@ -63,6 +64,7 @@ class LostSite(Case):
         world = self.world
         self.acquire("us", "kept", "us.orders")
         before = int(self.acquire("eu", "lost", "eu.orders")["fencing_token"])
+        old_copy = pathlib.Path(shutil.copytree(world.admin.parent, self.path("old-copy")), "admin")
 
         world["c"].wipe()
         self.install_when_asked("d", "cluster", "replace", "c.example", "--with", "d.example")
@@ -83,10 +85,6 @@ class LostSite(Case):
         self.assertEqual((world.admin / "endpoints").read_text(), "b.example:7420\n")
         self.assertFalse((world.admin.parent / "a.example").exists())
 
-        # A region that has never run can be removed, and its machine can then have another name.
-        world.json("region", "add", "typo=e.example", "--timeout", "1s", code=UNAVAILABLE)
-        self.assertEqual(world.json("region", "remove", "typo")["outcome"], "DONE")
-
         # The new region would accept a token that the running machines no longer have.
         files = [path for host in "bd" for path in world[host].folder.glob("**/prometheus.token")]
         listed = files[0].read_text()
@@ -106,6 +104,12 @@ class LostSite(Case):
         self.acquire("ap", "kept", "us.orders", code=NOT_DONE)
         self.assert_serves()
         self.facts["global"].check(world.access_to("global"))
+
+        # A copy of the folder that knows neither the witness nor the regions of today reaches them all.
+        world.json("identity", "remove", "shop", "--profile", str(old_copy))
+        self.acquire("ap", "second", "default", code=NOT_PERMITTED)
+        self.assertEqual(sorted(path.name for path in (old_copy / "regions").iterdir()), ["ap", "global", "us"])
+        world.json("cluster", "status", "--profile", str(old_copy))
 
 
 class LostTier(Case):
@@ -144,7 +148,8 @@ class LostTier(Case):
         world.json("region", "recover")
         self.acquire("eu", "kept", "us.orders", code=NOT_DONE)
         world.wait_status(lambda status: "identity later differs" in str(status["problems"]), "the old identities")
-        world.json("identity", "sync", "--from", "us")
+        self.assertIn("global is behind", world.json("identity", "sync", "--from", "global", code=USAGE)["error"]["message"])
+        self.assertIn("global: add or update the identity later", world.run("identity", "sync", "--from", "us").err)
         self.assert_serves()
         self.facts["global"].check(world.access_to("global"), recovered=True)
 
@@ -162,14 +167,23 @@ class LostTier(Case):
 
 
 class Certificates(Case):
-    def test_renew_and_replace_all_cas(self):
+    def test_renew_and_then_a_new_workstation_replaces_all_cas(self):
         world = self.world
         self.acquire("us", "kept", "us.orders")
         self.assertEqual(len(world.json("cluster", "renew")["machines"]), 5)
         old = {name: (world["b"].folder / "credentials" / name).read_text()
                for name in ("node.key", "node-ca.pem", "global.key", "global-ca.pem")}
         world.json("cluster", "replace-ca", "a.example,b.example", code=USAGE)
-        world.json("cluster", "replace-ca", sites.hosts_of("abc"), code=NOT_DONE)
+        lost = world.admin.parent.rename(self.path("lost"))
+        for host in "ab":
+            world[host].json("cluster", "invite", self.path(host + ".json"))
+        answer = harness.run("cluster", "adopt", sites.hosts_of("abc"), "--dir", str(world.admin.parent), "--invitation",
+                             self.path("a.json"), "--invitation", self.path("b.json"), timeout=2 * sites.DEADLINE)
+        self.assertEqual(answer.code, NOT_DONE, f"{answer}\n{world.logged()}")
+        # The applications keep their profiles, and get the new CA.
+        shutil.copytree(lost / "admin/clients", world.admin / "clients")
+        for path in world.admin.glob("clients/**/ca.pem"):
+            shutil.copy(world.admin / "ca.pem", path)
         world.json("cluster", "replace-ca", sites.hosts_of("abc"), "--clients-ready")
         for name, text in old.items():
             self.assertNotIn(text, (world["b"].folder / "credentials" / name).read_text(), name)

@@ -1,6 +1,6 @@
 // The workstation's part in replacing one CA. The new CA waits in a folder of its own until every
 // machine uses it, so an interruption leaves a consistent state. Each method can be repeated.
-// docs/internals/protocols/supervisor.md gives the order of the steps.
+// docs/internals/protocols/administration.md gives the order of the steps.
 #pragma once
 
 #include <string>
