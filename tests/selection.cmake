@@ -20,7 +20,7 @@ holdfast_pattern(HOLDFAST_OPTIMIZED_TESTS
 # The fast tier runs this much of the long loops (tests/support/scale.h) in these GoogleTest programs. The slow test
 # full.NAME runs the same cases at 100 percent.
 set(HOLDFAST_FAST_PERCENT 2)
-set(HOLDFAST_SCALED_TESTS bucket check client core exec guard items keyspace membership orders_sim quota_sim sim)
+set(HOLDFAST_SCALED_TESTS admin_testing bucket check client core exec guard items keyspace membership orders_sim quota_sim sim)
 
 # `./dev test PRODUCT`. A test that matches none of these belongs to the product locks.
 set(HOLDFAST_PRODUCTS locks quota agent regions fencing clients orders dynamodb console)
@@ -30,7 +30,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_quota
   e2e.shortage_agent e2e.limiter e2e.central_ sim.central e2e.deployed_smoke e2e.deployed_plans)
 holdfast_pattern(HOLDFAST_TESTS_OF_agent agent relay gossip cluster[.] sim.*agents sim.*mixed e2e.agent e2e.gossip
   e2e.restore e2e.rights_paths e2e.rotation e2e.run_once e2e.shortage_agent e2e.deployed_faults)
-holdfast_pattern(HOLDFAST_TESTS_OF_regions region core[.] cluster[.] sim.*regions sim.*mixed e2e.*regions
+holdfast_pattern(HOLDFAST_TESTS_OF_regions admin region core[.] cluster[.] sim.*regions sim.*mixed e2e.*regions
   e2e.rights_paths e2e.run_once)
 holdfast_pattern(HOLDFAST_TESTS_OF_fencing guard redis_locks kubernetes e2e.kubernetes e2e.guard e2e.redis_ e2e.redlock)
 holdfast_pattern(HOLDFAST_TESTS_OF_clients clients[.] e2e.client_ e2e.conformance_ e2e.openapi e2e.one_address
@@ -43,7 +43,7 @@ holdfast_pattern(HOLDFAST_TESTS_OF_console console[.] clients.console e2e.consol
 # These belong to locks in addition.
 holdfast_pattern(HOLDFAST_TESTS_OF_locks core[.] check[.] client[.] cluster[.] sim.seeds sim.planted redis_locks json http[.]
   sim.*mixed e2e.restore e2e.rights_paths e2e.rotation e2e.run_once e2e.conformance_cpp e2e.openapi e2e.one_address
-  e2e.deployed_)
+  e2e.deployed_ admin)
 
 # What `./dev asan` runs by default. The tests of `cluster` cover the modules
 # region and agent_sessions, and the end-to-end tests cover the fronts.

@@ -9,6 +9,7 @@
 #include "admin/plan/machine_list.h"
 #include "common/base/check.h"
 #include "common/base/id.h"
+#include "common/base/planted.h"
 #include "common/base/status_macros.h"
 #include "service/cluster/health.h"
 #include "service/cluster/setup/authorities.h"
@@ -264,7 +265,10 @@ bool ReplaceCaPlanner::PlanBeginning(const Facts& facts, Plan& plan) const {
   } else if (!progress.node_authority.empty() && !HasIssued(facts)) {
     progress.members = members;
   }
-  const bool replaces_nodes = std::ranges::any_of(names, has_next) || progress.members != members;
+  const bool has_same_members =
+      progress.members == members ||
+      (Planted(Bug::kNewCaOutlastsDeparture) && !progress.members.empty());
+  const bool replaces_nodes = std::ranges::any_of(names, has_next) || !has_same_members;
   for (const std::string& name : names) {
     if (replaces_nodes && !HasIssued(facts) && !has_next(name)) {
       plan.Add({{}, BeginAuthority{name}});

@@ -387,9 +387,20 @@ void Simulation::InjectDisaster() {
   }
   awaits_disaster_ = false;
   const std::string region = workload_.Pick(workload_.ListRegions());
-  const std::string machine = workload_.Pick(world_.ListMachines(region)).name;
-  if (MayLoseDisk(machine) && (region.empty() || world_.OneIn(2))) {
-    RestoreOnWipedMachine(region, machine);
+  const std::size_t hosts = world_.sites().at(region).hosts.hosts().size();
+  // The oldest machine has the most outdated list. All others that have left are switched off.
+  const Machines listed = world_.ListMachines(region);
+  std::string oldest;
+  for (std::size_t id = hosts; id-- > 0;) {
+    const Machine machine = world_.sites().at(region).hosts.hosts()[id].folder.self;
+    if (IsListed(listed, machine)) {
+      oldest = machine.name;
+    } else {
+      world_.Touch(region).hosts.Stop(id);
+    }
+  }
+  if (MayLoseDisk(oldest) && (region.empty() || world_.OneIn(2))) {
+    RestoreOnWipedMachine(region, oldest);
   } else if (!region.empty() && (region == "eu" || world_.OneIn(2))) {
     RestoreRegion(region);
   } else if (!region.empty()) {

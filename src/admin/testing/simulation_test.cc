@@ -12,23 +12,28 @@
 namespace holdfast::admin {
 namespace {
 
-constexpr std::uint32_t kSeeds = 40;
+constexpr std::uint32_t kSeeds = 100;
 
 TEST(Administrators, KeepTheirRulesUnderFaults) {
-  const std::uint32_t first =
-      getenv("FIRST") ? static_cast<unsigned>(atoi(getenv("FIRST"))) : 1;  // TMP
-  const std::uint32_t count = getenv("COUNT") ? static_cast<unsigned>(atoi(getenv("COUNT")))
-                                              : testing_support::Scaled(kSeeds, 4U);  // TMP
+  const std::uint32_t first = getenv("FIRST") ? static_cast<unsigned>(atoi(getenv("FIRST"))) : 1; // TMP
+  const std::uint32_t seeds = getenv("COUNT") ? static_cast<unsigned>(atoi(getenv("COUNT"))) : testing_support::Scaled(kSeeds, 4U); // TMP
   std::map<std::string, int> events;
-  for (std::uint32_t seed = first; seed < first + count; ++seed) {
+  for (std::uint32_t seed = first; seed < first + seeds; ++seed) {
     const SimulationResult result = SimulateAdministrators(seed);
     EXPECT_EQ(result.violation, "") << "seed " << seed << "\n" << result.trace;
-    for (const auto& [event, n] : result.events) {
-      events[event] += n;
+    for (const auto& [event, count] : result.events) {
+      events[event] += count;
     }
   }
-  for (const auto& [event, n] : events)
-    printf("%s=%d; ", event.c_str(), n);  // TMP
+  for (const auto& [event, n] : events) printf("%s=%d; ", event.c_str(), n); // TMP
+  for (const char* event :
+       {"found", "add", "remove", "move", "repair", "replace-ca", "region add", "region remove",
+        "identity add", "identity rotate", "identity revoke", "identity set", "identity remove",
+        "identity sync", "crash", "wipe", "interruption", "pause", "takeover", "old folder",
+        "refusal of a second command", "restore beside a quorum", "restore of a region",
+        "loss of a region"}) {
+    EXPECT_GE(events[event], static_cast<int>(seeds / 25)) << event;
+  }
 }
 
 #ifdef HOLDFAST_PLANTED_BUGS
@@ -37,17 +42,19 @@ TEST(Administrators, EachPlantedBugBreaksItsRule) {
            {Bug::kQuorumYieldsToRecovery, "a quorum yields to no recovery that did not know of it"},
            {Bug::kRegionsFromFolder, "no revoked token works"},
            {Bug::kNewLogSkipsBlock, "no lock has two holders"},
+           {Bug::kNewLogIgnoresCeilings, "fencing tokens rise"},
            {Bug::kSyncTrustsSource, "no token is revoked by mistake"},
            {Bug::kCopyOmitsRevocations, "a new region refuses revoked tokens"},
            {Bug::kIgnoresClaim, "one command changes at a time"},
-           {Bug::kFoundsListedRegion, "no second log is founded"}}) {
+           {Bug::kFoundsListedRegion, "no second log is founded"},
+           {Bug::kNewCaOutlastsDeparture, "new CAs lock all other machines out"}}) {
     const PlantBug planted(bug);
     std::uint32_t seed = 1;
-    while (seed <= 5 * kSeeds && SimulateAdministrators(seed).violation != rule) {
+    while (seed <= kSeeds && SimulateAdministrators(seed).violation != rule) {
       ++seed;
     }
-    printf("%s %u\n", rule.c_str(), seed);  // TMP
-    EXPECT_LE(seed, 5 * kSeeds) << rule;
+    printf("%s %u\n", rule.c_str(), seed); fflush(stdout); // TMP
+    EXPECT_LE(seed, kSeeds) << rule;
   }
 }
 #endif

@@ -205,6 +205,7 @@ enum class Bug {
   kSyncTrustsSource,           // `identity sync` copies from a source that is behind.
   kCopyOmitsRevocations,       // A new region does not learn which tokens were revoked.
   kIgnoresClaim,               // A command changes a cluster that another one is changing.
+  kNewCaOutlastsDeparture,     // A machine that leaves during `replace-ca` keeps its new key.
   kFoundsListedRegion,         // Only the folder says whether a region has run before.
 };
 

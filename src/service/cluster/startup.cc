@@ -293,6 +293,15 @@ const Report* FindHigherToken(const LocalFacts& local, const Observation& seen) 
   return nullptr;
 }
 
+// A voter that was promoted before the log began has no record until its node has started. The
+// leader trims behind a majority of the records, and must not count a learner's in its place.
+const Member* FindVoterWithoutRecord(const View& view) {
+  const auto found = std::ranges::find_if(view.members, [&](const Member& each) {
+    return !each.is_learner && !view.node_records.contains(each.name);
+  });
+  return found == view.members.end() ? nullptr : &*found;
+}
+
 StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   const Membership& own = local.membership;
   const View* view =
@@ -332,6 +341,13 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
   plan.run_node = local.node_runs || (view != nullptr && view->has_log) ||
                   (own.phase == Phase::kVoter &&
                    (local.has_node_data || (view != nullptr && MostMachinesVote(*view))));
+  const bool starts_learner =
+      plan.run_node && !local.node_runs && member != nullptr && member->is_learner;
+  if (const Member* voter = starts_learner ? FindVoterWithoutRecord(*view) : nullptr) {
+    plan.run_node = false;
+    plan.problem = fmt::format("the node of {} must join the log first; if it cannot, {}",
+                               voter->name, ReplaceAdvice(voter->name));
+  }
   if (const Report* higher = FindHigherToken(local, seen)) {
     plan.run_node = false;
     plan.problem = fmt::format(

@@ -24,7 +24,7 @@ class Founding(ChartCase):
         """Once the Job has ended, nothing else could found a cluster."""
         def waits(number):
             pod = self.cluster.pods.get(f"holdfast-{number}")
-            return pod and pod.container and re.search("needs a permit.*holdfast recover", pod.container.logged())
+            return pod and pod.container and re.search("needs a permit.*from a backup", pod.container.logged())
 
         self.wait_for_jobs()
         self.cluster.wait_until(lambda: all(map(waits, range(3))), "the pods wait")

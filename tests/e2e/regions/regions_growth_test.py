@@ -191,7 +191,7 @@ class Running(Case):
         world.wait_healthy()
 
     def test_a_region_that_cannot_reach_its_tier_is_not_healthy(self):
-        cluster = self.cluster("--region", "eu", "--global", "f.example:2379", names="a", start=False)
+        cluster = self.cluster("--region", "eu", "--global", "http://f.example:2379", names="a", start=False)
         cluster.deploy("a")
         self.in_background(cluster, "cluster", "found")
         cluster.wait_status(lambda status: "grants no lock" in str(status["problems"]), "the problem")

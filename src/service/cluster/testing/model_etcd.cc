@@ -122,12 +122,7 @@ void ModelEtcd::Trim() {
   // The leader cannot know that the disk behind a record is lost.
   const bool has_lost_disk = std::ranges::any_of(
       view_.members, [this](const Member& each) { return FindDisk(each) == nullptr; });
-  // This is a known gap. A voter that was promoted before the log began has no record until its
-  // node starts. While it or another voter is down, the leader may count a learner in its place.
-  const bool has_uncounted_voter = std::ranges::any_of(view_.members, [this](const Member& each) {
-    return !each.is_learner && !snapshots_.contains(each.name);
-  });
-  findings_.Require(has_lost_disk || has_uncounted_voter || EveryMajorityHasCopy(),
+  findings_.Require(has_lost_disk || EveryMajorityHasCopy(),
                     "a trim leaves a copy in every majority");
 }
 
