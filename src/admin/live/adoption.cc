@@ -160,6 +160,28 @@ Status WriteFolder(const AdminFolder& root, const std::string& api_ca,
   return {};
 }
 
+// The file's token has no effect if the log has an identity of that name, and the lost one then
+// still works.
+Status AwaitToken(const AdminFolder& root, const std::vector<ClusterFacts>& clusters,
+                  Duration timeout, const Notify& notify) {
+  Connections connections(root, std::nullopt, ReadApiOptions(root));
+  for (const ClusterFacts& each : clusters) {
+    HF_ASSIGN_OR_RETURN(client::Client * client, connections.ReachApi(each.endpoints));
+    HF_RETURN_IF_ERROR(WaitUntil(notify, timeout, [&]() -> std::string {
+      const Result<client::CallerInfo> caller = client->WhoAmI();
+      if (caller.ok() || caller.error().code != ErrorCode::kUnauthenticated) {
+        return caller.ok() ? "" : each.Qualify(caller.error().message);
+      }
+      return each.Qualify(
+          "the new token is refused; if `admin` was imported into the log, another administrator "
+          "must give it the token in " +
+          (root.path() / "token").string() +
+          " with `holdfast identity rotate admin --token-from`, and revoke the lost one");
+    }));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<std::vector<std::string>> Adopt(const AdoptionRequest& request, const AdminFolder& root,
@@ -171,7 +193,7 @@ Result<std::vector<std::string>> Adopt(const AdoptionRequest& request, const Adm
                                 " exists; name a new directory, or if this command has written it, "
                                 "go on with `holdfast cluster replace-ca`");
     }
-    if (cluster::Exists(root.NextPath(cluster::kNodeAuthority))) {
+    if (cluster::Exists(root.NextPath(cluster::kNodeAuthority) / "control.pem")) {
       return std::vector<std::string>();  // The machines may no longer accept the invitation.
     }
   }
@@ -208,6 +230,7 @@ Result<std::vector<std::string>> Adopt(const AdoptionRequest& request, const Adm
   }
   if (!request.is_dry_run) {
     HF_RETURN_IF_ERROR(WriteFolder(root, api_ca, clusters));
+    HF_RETURN_IF_ERROR(AwaitToken(root, found, request.timeout, notify));
   }
   return steps;
 }

@@ -5,10 +5,19 @@
 #include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/status_macros.h"
+#include "common/base/token_file.h"
 #include "common/tls/tls_context.h"
 #include "service/cluster/supervisor/preflight.h"
 
 namespace holdfast::admin {
+
+Result<client::ClientOptions> ReadApiOptions(const cluster::AdminFolder& root) {
+  client::ClientOptions options;
+  options.tls = true;
+  options.tls_ca_file = root.path() / "ca.pem";
+  HF_ASSIGN_OR_RETURN(options.token, ReadTokenFile(root.path() / "token"));
+  return options;
+}
 
 cluster::AdminFolder Connections::FolderOf(const std::string& cluster) const {
   HF_CHECK(root_.has_value(), "the administrator's folder was opened");
@@ -44,18 +53,15 @@ Result<cluster::ControlClient*> Connections::ReachSupervisors(const std::string&
 }
 
 Result<client::Client*> Connections::ReachApi(const std::vector<std::string>& endpoints,
-                                              Purpose purpose) {
-  constexpr Duration kObservationTimeout = Seconds(4);
+                                              Duration timeout) {
   const std::scoped_lock lock(mutex_);
-  const std::pair key(endpoints, purpose);
+  const std::pair key(endpoints, timeout);
   if (!clients_.contains(key)) {
     HF_ASSIGN_OR_RETURN(client::ClientOptions options, api_);
     options.endpoints = endpoints;
     options.endpoint_order = client::EndpointOrder::kListed;
-    if (purpose == Purpose::kObserve) {
-      options.timeout = std::min(options.timeout, kObservationTimeout);
-      options.attempt_timeout = std::min(options.attempt_timeout, options.timeout);
-    }
+    options.timeout = std::min(options.timeout, timeout);
+    options.attempt_timeout = std::min(options.attempt_timeout, timeout);
     HF_ASSIGN_OR_RETURN(auto created, client::Client::Create(options));
     clients_[key] = std::move(created);
   }

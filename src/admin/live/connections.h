@@ -15,6 +15,9 @@
 
 namespace holdfast::admin {
 
+// Returns the options with which the folder's administrator calls the API, without endpoints.
+Result<client::ClientOptions> ReadApiOptions(const cluster::AdminFolder& root);
+
 // The supervisors of one cluster.
 struct Supervisors {
   Supervisors(const tls::TlsFiles& files, bool wide_area) : channels(files, {}, wide_area) {}
@@ -38,11 +41,9 @@ class Connections {
   // Fails if there is no valid certificate for that cluster.
   Result<cluster::ControlClient*> ReachSupervisors(const std::string& cluster);
 
-  enum class Purpose : std::uint8_t {
-    kObserve,  // A call gives up early, so that a lost region delays the others only briefly.
-    kChange,
-  };
-  Result<client::Client*> ReachApi(const std::vector<std::string>& endpoints, Purpose purpose);
+  // Each call gives up after `timeout`, if that is shorter than the user's.
+  Result<client::Client*> ReachApi(const std::vector<std::string>& endpoints,
+                                   Duration timeout = Duration::max());
 
   // Closes all connections. Call it when the folder's certificates have changed.
   void Reset();
@@ -55,7 +56,7 @@ class Connections {
   const Result<client::ClientOptions> api_;
   std::mutex mutex_;
   std::map<std::string, std::unique_ptr<Supervisors>> supervisors_;
-  std::map<std::pair<std::vector<std::string>, Purpose>, std::unique_ptr<client::Client>> clients_;
+  std::map<std::pair<std::vector<std::string>, Duration>, std::unique_ptr<client::Client>> clients_;
 };
 
 }  // namespace holdfast::admin

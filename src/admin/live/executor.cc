@@ -59,7 +59,7 @@ class Executor {
   }
 
   Result<Effect> operator()(const StoreMachines& step) const {
-    const std::int64_t revision = cluster().seen.view.value_or(cluster::View()).machines_revision;
+    const std::int64_t revision = cluster().view().machines_revision;
     return SendThroughQuorum([&](ControlClient& client, const Machine& through) {
       return client.StoreMachines(through, step.machines, revision, cluster().holder());
     });
@@ -178,9 +178,7 @@ class Executor {
     return *found;
   }
 
-  Result<client::Client*> ReachApi() const {
-    return connections_.ReachApi(cluster().endpoints, Connections::Purpose::kChange);
-  }
+  Result<client::Client*> ReachApi() const { return connections_.ReachApi(cluster().endpoints); }
 
   template <typename Send>
   Result<Effect> SendThroughQuorum(const Send& send) const {
@@ -261,11 +259,15 @@ Result<Effect> Executor::operator()(const WriteMachineFolders& step) const {
   return effect;
 }
 
+bool WritesFolders(const Step& step) {
+  return step
+      .Is<UpdateFolder, RecordFounding, RetireRegion, WriteMachineFolders, WriteRegionFolders>();
+}
+
 Result<Effect> TakeStep(Connections& connections, const Facts& facts, const Step& step) {
   // Even `holdfast cluster status` writes to the folder, so two commands may do that together.
   FileDescriptor lock;
-  if (step.Is<UpdateFolder, RecordFounding, RetireRegion, WriteMachineFolders,
-              WriteRegionFolders>()) {
+  if (WritesFolders(step)) {
     lock = FileDescriptor(
         open(connections.FolderOf({}).root().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     flock(lock.get(), LOCK_EX);
@@ -287,7 +289,8 @@ std::vector<std::optional<Result<Effect>>> TakeSteps(Connections& connections, c
   };
   std::map<std::string, std::vector<std::size_t>> by_cluster;
   for (std::size_t i = 0; i < steps.size(); ++i) {
-    by_cluster[steps[i].cluster].push_back(i);
+    // The folders of different clusters depend on each other.
+    by_cluster[WritesFolders(steps[i]) ? "" : steps[i].cluster].push_back(i);
   }
   {
     std::vector<std::jthread> threads;

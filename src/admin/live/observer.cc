@@ -3,7 +3,6 @@
 #include <array>
 #include <cerrno>
 #include <csignal>
-#include <filesystem>
 #include <future>
 #include <utility>
 
@@ -14,7 +13,6 @@
 #include "common/base/clock.h"
 #include "common/base/id.h"
 #include "common/base/status_macros.h"
-#include "service/cluster/setup/folder_texts.h"
 #include "service/cluster/setup/layout.h"
 
 namespace holdfast::admin {
@@ -70,17 +68,10 @@ void AskSupervisors(Connections& connections, const Target& target, const Needs&
     RequestAllCredentials(connections, target, facts);
   }
   facts.SetSurvey((*client)->Survey(target.machines, kSurveyTimeout, target.name), target);
-  const Result<cluster::StoredRecord> stored =
-      SendToAny(facts.ListMachinesWithQuorum(),
-                [&](const Machine& through) { return (*client)->GetRecord(through); });
-  if (!stored.ok()) {
-    facts.record = stored.error();
-    return;
+  facts.ReadRecord(target, [&](const Machine& through) { return (*client)->GetRecord(through); });
+  if (facts.record.ok()) {
+    facts.record->is_owner_gone = facts.record->record.claim.transform(IsOwnerGone).value_or(false);
   }
-  const Record record = DecodeRecord(stored->text);
-  facts.SetRecord(
-      {record, stored->revision, record.claim.has_value() && IsOwnerGone(*record.claim)},
-      stored->view, target);
 }
 
 Result<Identities> RequestIdentities(client::Client& client, const Needs& needs) {
@@ -107,19 +98,17 @@ Result<Identities> RequestIdentities(client::Client& client, const Needs& needs)
 }
 
 void AskApi(Connections& connections, const Needs& needs, ClusterFacts& facts) {
-  const Result<client::Client*> client =
-      connections.ReachApi(facts.endpoints, Connections::Purpose::kObserve);
+  const Duration timeout = needs.is_urgent ? Seconds(1) : Seconds(4);
+  const Result<client::Client*> client = connections.ReachApi(facts.endpoints, timeout);
   if (!client.ok()) {
     facts.region = client.error();
     facts.identities = client.error();
     return;
   }
-  if (!facts.is_global()) {
-    facts.SetRegion((*client)->DescribeRegionsInDetail());
-    if (!facts.region.ok() && facts.region.error().code != ErrorCode::kUnsupported) {
-      facts.identities = facts.region.error();
-      return;
-    }
+  facts.SetRegion((*client)->DescribeRegionsInDetail());
+  if (!facts.DoesApiRespond()) {
+    facts.identities = facts.region.error();
+    return;
   }
   // A service that is alone has nothing to compare its identities with.
   if (!facts.name.empty() && (needs.identities || needs.revoked.has_value())) {
@@ -129,7 +118,7 @@ void AskApi(Connections& connections, const Needs& needs, ClusterFacts& facts) {
 
 ClusterFacts ObserveCluster(Connections& connections, const Target& target, const Needs& needs) {
   ClusterFacts facts(target);
-  if (!target.machines.empty()) {
+  if (!target.machines.empty() && !needs.is_urgent) {
     AskSupervisors(connections, target, needs, facts);
   }
   if (facts.MayAskApi(needs)) {
@@ -171,13 +160,6 @@ Result<FolderFacts> ReadFolder(const Connections& connections) {
     facts.days = manifest.days;
     if (cluster::Exists(root.ForRegion(manifest.region).founded_path())) {
       facts.have_run.insert(manifest.region);
-    }
-  }
-  std::error_code ignored;
-  for (const auto& entry : std::filesystem::directory_iterator(root.root() / "..", ignored)) {
-    if (cluster::Exists(entry.path() / cluster::kConfigName) ||
-        cluster::Exists(entry.path() / cluster::kGlobalName / cluster::kConfigName)) {
-      facts.machine_folders.insert(entry.path().filename());
     }
   }
   return facts;

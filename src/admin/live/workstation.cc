@@ -1,5 +1,7 @@
 #include "admin/live/workstation.h"
 
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include <absl/strings/str_join.h>
@@ -9,7 +11,6 @@
 #include "admin/live/observer.h"
 #include "common/base/clock.h"
 #include "common/base/status_macros.h"
-#include "common/base/token_file.h"
 #include "service/server/config.h"
 
 namespace holdfast::admin {
@@ -17,12 +18,20 @@ namespace {
 
 using cluster::AdminFolder;
 
-Result<client::ClientOptions> ReadApiOptions(const AdminFolder& root) {
-  client::ClientOptions options;
-  options.tls = true;
-  options.tls_ca_file = root.path() / "ca.pem";
-  HF_ASSIGN_OR_RETURN(options.token, ReadTokenFile(root.path() / "token"));
-  return options;
+std::vector<std::string> NotesOf(const Step& step, const Result<Effect>& result) {
+  if (result.ok()) {
+    return result->notes;
+  }
+  if (step.Is<UpdateFolder, RecordFounding, RetireRegion>()) {
+    return {"could not " + step.Describe() + ": " + result.error().message};
+  }
+  return {};
+}
+
+bool IsGlobalProfile(const std::string& profile) {
+  std::error_code ignored;
+  const cluster::Path path = std::filesystem::weakly_canonical(profile, ignored);
+  return path.filename() == cluster::kGlobalName && path.parent_path().filename() == "regions";
 }
 
 }  // namespace
@@ -45,6 +54,9 @@ Result<std::unique_ptr<Workstation>> Workstation::OpenFolder(const std::string& 
   std::unique_ptr<Workstation> opened(
       new Workstation(root, std::nullopt, ReadApiOptions(root), std::move(notify)));
   opened->finds_regions_ = has_all;
+  if (!folder.region().empty()) {
+    opened->named_cluster_ = folder.region();
+  }
   HF_RETURN_IF_ERROR(opened->ReadTargets(has_all ? std::nullopt : std::optional(folder.region())));
   if (opened->targets_.empty()) {
     return InvalidArgument("--profile", "a folder that `holdfast cluster init` has finished",
@@ -87,6 +99,10 @@ Result<std::unique_ptr<Workstation>> Workstation::OpenService(const ApiAccess& a
       targets.front().endpoints = endpoints;
       targets.front().keeps_endpoints = true;
     }
+  } else if (IsGlobalProfile(access.profile)) {
+    return InvalidArgument(
+        "--profile", "the profile of a region",
+        "the global cluster does not know the regions, so the change would miss them");
   } else if (access.global_endpoints.empty()) {
     targets = {{.name = {}, .endpoints = endpoints, .keeps_endpoints = true}};
   } else {
@@ -130,10 +146,8 @@ Result<RunResult> Workstation::Run(Planner& planner, const RunOptions& options) 
       }
     }
     const auto results = TakeSteps(connections_, change.facts(), steps);
-    for (const std::optional<Result<Effect>>& result : results) {
-      if (result.has_value() && result->ok()) {
-        notes.append_range((*result)->notes);
-      }
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+      notes.append_range(NotesOf(steps[i], results[i].value_or(Effect())));
     }
     change.OnResults(results, BootNow());
     if (!change.waiting_reason().empty()) {

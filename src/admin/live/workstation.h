@@ -55,6 +55,9 @@ class Workstation {
   // The administrator's folder, which must have been opened.
   cluster::Path root() const { return connections_.FolderOf({}).root(); }
 
+  // The region or the global cluster whose profile was opened, if it was not the folder's root.
+  const std::optional<std::string>& named_cluster() const { return named_cluster_; }
+
   // Blocks until the planner is done. A later run starts from the clusters that this one has found.
   Result<RunResult> Run(Planner& planner, const RunOptions& options);
 
@@ -71,6 +74,7 @@ class Workstation {
   Connections connections_;
   const Notify notify_;
   std::vector<Target> targets_;
+  std::optional<std::string> named_cluster_;
   bool finds_regions_ = false;
 };
 

@@ -34,7 +34,7 @@ std::vector<std::string> ListNodeAuthorities(const Facts& facts) {
 std::string DescribeMembers(const Facts& facts) {
   std::string text;
   for (const ClusterFacts& each : facts.clusters) {
-    const cluster::View view = each.seen.view.value_or(cluster::View());
+    const cluster::View view = each.view();
     std::set<std::uint64_t> ids;
     for (const cluster::Member& member : view.members) {
       ids.insert(member.id);
@@ -331,7 +331,6 @@ void ReplaceCaPlanner::PlanApiStage(const Facts& facts, Plan& plan) {
 }
 
 Status ReplaceCaPlanner::AddSteps(const Facts& facts, BootTime /*now*/, Plan& plan) {
-  constexpr Duration kFirstWait = Seconds(60);
   is_finishing_ = is_finishing_ || plan.WasTaken({{}, FinishAuthority{kApiAuthority}}) ||
                   (request_.clients_ready && HasOnlyRecordLeft(facts));
   HF_RETURN_IF_ERROR(CheckRequest(facts, plan));
@@ -339,7 +338,7 @@ Status ReplaceCaPlanner::AddSteps(const Facts& facts, BootTime /*now*/, Plan& pl
   Wait wait{"all machines are healthy", {}, Wait::Expiry::kUnknown};
   if (!plan.has_begun()) {
     wait.expiry = Wait::Expiry::kTimeOut;
-    wait.limit = kFirstWait;
+    wait.limit = request_.first_wait;
   }
   for (const ClusterFacts& each : facts.clusters) {
     wait.reason = WhyNotReady(each);

@@ -40,6 +40,7 @@ struct ReplaceCaRequest {
   Machines hosts;
   bool clients_ready = false;
   std::optional<std::uint64_t> stop_after = {};
+  Duration first_wait = Seconds(60);  // How long the machines may be unhealthy at the start.
 };
 
 // Every machine of every cluster reaches a stage before any begins the next, and one changes only

@@ -64,17 +64,21 @@ const std::vector<Step>& Change::Decide(Facts observed, BootTime now) {
   return steps_;
 }
 
+Result<std::optional<Step>> Change::PlanClaims(BootTime now) {
+  const std::set<std::string> names = planner_.ListClaims(facts_);
+  if (!names.empty()) {
+    HF_RETURN_IF_ERROR(facts_.folder_age);
+  }
+  return claims_.Acquire(facts_, names, now);
+}
+
 Status Change::ChooseSteps(BootTime now) {
   if (std::vector<Step> updates = directory_.PlanFolder(facts_); !updates.empty()) {
     batch_ = Batch::kFolder;
     steps_ = std::move(updates);
     return {};
   }
-  const std::set<std::string> names = planner_.ListClaims(facts_);
-  if (!names.empty()) {
-    HF_RETURN_IF_ERROR(facts_.folder_age);
-  }
-  HF_ASSIGN_OR_RETURN(const std::optional<Step> first, claims_.Acquire(facts_, names, now));
+  HF_ASSIGN_OR_RETURN(const std::optional<Step> first, PlanClaims(now));
   Plan plan(taken_);
   if (first.has_value()) {
     batch_ = Batch::kClaim;
@@ -111,12 +115,8 @@ Status Change::TakeFrom(const Plan& plan, BootTime now) {
 
 // A dry run refuses whatever the command would refuse before its first step.
 Status Change::Preview(BootTime now) {
-  const std::set<std::string> names = planner_.ListClaims(facts_);
   preview_ = directory_.PlanFolder(facts_);
-  if (!names.empty()) {
-    HF_RETURN_IF_ERROR(facts_.folder_age);
-  }
-  HF_ASSIGN_OR_RETURN(const std::optional<Step> first, claims_.Acquire(facts_, names, now));
+  HF_ASSIGN_OR_RETURN(const std::optional<Step> first, PlanClaims(now));
   if (first.has_value() && first->Is<Wait>()) {
     preview_.push_back(*first);
   }
@@ -174,7 +174,7 @@ Status Change::OnPlannedResult(const Step& step, const Result<Effect>& result, B
   if (!handled.ok() && !MaySucceedLater(handled.error())) {
     return handled;
   }
-  const Wait::Expiry expiry = taken_.empty() ? Wait::Expiry::kTimeOut : Wait::Expiry::kUnknown;
+  const Wait::Expiry expiry = ExpiryOfSteps();
   const std::string name = step.Identify();
   if (!handled.ok()) {
     return Await({name, handled.error().message, expiry}, now);
@@ -199,15 +199,21 @@ void Change::OnResults(const std::vector<std::optional<Result<Effect>>>& results
   for (std::size_t i = renewals_; i < steps_.size(); ++i) {
     const std::optional<Result<Effect>>& result = results[i];
     has_failed = has_failed || !result.has_value() || !result->ok();
-    if (!result.has_value()) {
+    if (batch_ == Batch::kFolder && result.has_value()) {
+      directory_.OnTried(steps_[i]);
+    }
+    if (batch_ == Batch::kFolder || outcome_.has_value()) {
       continue;
     }
-    if (batch_ == Batch::kFolder) {
-      directory_.OnTried(steps_[i]);
-    } else if (batch_ != Batch::kRelease && !outcome_.has_value()) {
-      if (const Status handled = OnPlannedResult(steps_[i], *result, now); !handled.ok()) {
-        outcome_ = handled;
-      }
+    Status handled;
+    if (result.has_value()) {
+      handled = OnPlannedResult(steps_[i], *result, now);
+    } else if (renewals_ > 0) {
+      handled =
+          Await({"the claim is renewed", "the claim cannot be renewed", ExpiryOfSteps()}, now);
+    }
+    if (!handled.ok()) {
+      outcome_ = handled;
     }
   }
   is_over_ = batch_ == Batch::kRelease && (!has_failed || ++releases_ == kReleaseAttempts);

@@ -51,12 +51,16 @@ class Change {
  private:
   enum class Batch : std::uint8_t { kFolder, kClaim, kPlanned, kRelease };
 
+  Result<std::optional<Step>> PlanClaims(BootTime now);
   Status ChooseSteps(BootTime now);
   Status Preview(BootTime now);
   Status TakeFrom(const Plan& plan, BootTime now);
   // Returns an error, or sets the outcome, once the wait has lasted too long.
   Status Await(const Wait& wait, BootTime now);
   Status OnPlannedResult(const Step& step, const Result<Effect>& result, BootTime now);
+  Wait::Expiry ExpiryOfSteps() const {
+    return taken_.empty() ? Wait::Expiry::kTimeOut : Wait::Expiry::kUnknown;
+  }
   void ChooseRelease();
 
   Planner& planner_;

@@ -31,11 +31,16 @@ bool Claims::IsOwn(const ClusterFacts& cluster) const {
 Result<std::optional<Step>> Claims::AwaitOther(const ClusterFacts& cluster, BootTime now) {
   const VersionedRecord& stored = *cluster.record;
   const std::optional<Claim>& claim = stored.record.claim;
-  // A recovery starts a new etcd, which has no record at all.
-  if (held_.contains(cluster.name) && held_.at(cluster.name).is_confirmed && stored.revision != 0) {
-    return BusyError(cluster.Qualify(
-        "this command was silent for too long, and another one has taken its place" +
-        (claim.has_value() ? "; " + DescribeClaim(*claim) : "")));
+  if (held_.contains(cluster.name) && held_.at(cluster.name).is_confirmed) {
+    // A recovery starts a new etcd, which has no record at all.
+    std::string why =
+        stored.revision == 0
+            ? "the cluster was recovered meanwhile, so repeat the command if it still applies"
+            : "this command was silent for too long, and another one has taken its place";
+    if (claim.has_value()) {
+      why += "; " + DescribeClaim(*claim);
+    }
+    return BusyError(cluster.Qualify(why));
   }
   if (!claim.has_value() || !claim->is_running || stored.is_owner_gone) {
     return std::optional<Step>();

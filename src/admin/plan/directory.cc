@@ -11,7 +11,6 @@ namespace holdfast::admin {
 namespace {
 
 using cluster::kGlobalName;
-using cluster::Port;
 
 // Returns machines without names, and leaves out the addresses that cannot be a machine's.
 Machines MachinesAt(const std::vector<std::string>& endpoints) {
@@ -180,8 +179,8 @@ bool Directory::Offer(const Facts& facts, const std::string& name, const Machine
     }
   }
   // Regions may disagree about the addresses, so each list is tried only once.
-  if (!known->keeps_endpoints && !seen->region.ok() && known->endpoints != endpoints &&
-      tried_.insert(name + " at " + JoinAddresses(machines, Port::kClients)).second) {
+  if (!known->keeps_endpoints && !seen->DoesApiRespond() && known->endpoints != endpoints &&
+      offered_.insert(endpoints).second) {
     known->endpoints = endpoints;
     has_grown = true;
   }

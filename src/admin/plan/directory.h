@@ -42,6 +42,7 @@ class Directory {
   bool follows_folder_ = true;  // It is false if the folder knows nothing of the regions.
   bool is_alone_ = false;       // The only target is known to have no global cluster.
   std::set<std::string> removed_;
+  std::set<std::vector<std::string>> offered_;  // The endpoints that the tier has named.
   std::set<std::string> tried_;
 };
 

@@ -75,10 +75,20 @@ void ClusterFacts::SetSurvey(cluster::Observation survey, const Target& target) 
   }
 }
 
-void ClusterFacts::SetRecord(VersionedRecord versioned, cluster::View view, const Target& target) {
-  if (seen.view.has_value() && seen.view->etcd_id == view.etcd_id) {
-    record = std::move(versioned);
-    seen.view = std::move(view);
+void ClusterFacts::ReadRecord(
+    const Target& target,
+    const std::function<Result<cluster::StoredRecord>(const Machine&)>& request) {
+  Machine through;
+  Result<cluster::StoredRecord> stored =
+      SendToAny(ListMachinesWithQuorum(), [&](const Machine& machine) {
+        through = machine;
+        return request(machine);
+      });
+  if (!stored.ok()) {
+    record = stored.error();
+  } else if (stored->view.etcd_id == view().etcd_id) {
+    record = VersionedRecord{DecodeRecord(stored->text), stored->revision, through};
+    seen.view = std::move(stored->view);
     SetSurvey(std::move(seen), target);
   }
 }
@@ -101,6 +111,9 @@ bool ClusterFacts::IsOutOfSpace() const {
 }
 
 Machines ClusterFacts::ListMachinesWithQuorum() const {
+  if (record.ok()) {
+    return {record->through};
+  }
   Machines found;
   for (const cluster::Contact& contact : seen.contacts) {
     if (seen.view.has_value() && contact.report.has_value() && contact.report->has_quorum &&

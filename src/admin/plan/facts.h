@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -41,6 +42,8 @@ struct Needs {
   bool credentials = false;
   // The API is asked even if no supervisor reports a ready node, because a firewall may hide them.
   bool insists_on_api = false;
+  // The supervisors are not asked, and the API only briefly, so that a lost region delays little.
+  bool is_urgent = false;
 };
 
 using IdentityList = std::map<std::string, client::IdentityInfo>;  // It has removed names too.
@@ -69,6 +72,7 @@ struct Credentials {
 struct VersionedRecord {
   Record record;
   std::int64_t revision = 0;
+  Machine through = {};        // The machine that has served it.
   bool is_owner_gone = false;  // The claim is that of a process on this host that has ended.
 };
 
@@ -78,8 +82,10 @@ struct ClusterFacts {
 
   // Takes the cluster's own list of machines from the survey, and from that the API's endpoints.
   void SetSurvey(cluster::Observation survey, const Target& target);
-  // The view is newer than those in the reports.
-  void SetRecord(VersionedRecord versioned, cluster::View view, const Target& target);
+  // Calls `request` for the machines with a quorum until one has the record. That comes with a view
+  // which is newer than those in the reports.
+  void ReadRecord(const Target& target,
+                  const std::function<Result<cluster::StoredRecord>(const Machine&)>& request);
   // An address in an old folder may lead to another region, which gives the error kNotFound.
   void SetRegion(Result<client::DetailedRegionsStatus> status);
 
@@ -89,12 +95,18 @@ struct ClusterFacts {
   bool is_renewed() const { return region.ok() && region->status.renewed; }
   // Returns the ID that fences this command's requests, which is its own once it has the claim.
   std::string holder() const { return record.ok() ? record->record.holder() : ""; }
+  // The view is empty without a quorum.
+  cluster::View view() const { return seen.view.value_or(cluster::View()); }
+  bool DoesApiRespond() const {
+    return region.ok() || region.error().code == ErrorCode::kUnsupported;
+  }
   bool HasReadyNode() const;
   bool MayAskApi(const Needs& needs) const {
     return needs.regions && !endpoints.empty() && (needs.insists_on_api || HasReadyNode());
   }
   bool IsOutOfSpace() const;
-  // Returns the machines through which requests reach etcd.
+  // Returns the machines through which requests reach etcd. Once the record has been read, that is
+  // only the one which has served it, because a machine of release 0.4.0 would ignore the claim.
   Machines ListMachinesWithQuorum() const;
   // Returns why the cluster cannot be changed now, or an empty string.
   std::string WhyNoQuorum() const;
@@ -126,10 +138,9 @@ struct FolderAuthority {
 
 struct FolderFacts {
   bool exists = false;
-  std::optional<cluster::Sites> sites;       // They are set if the folder has regions.
-  std::map<std::string, Machines> clusters;  // The keys are as in Target::name.
-  std::set<std::string> have_run;            // The clusters that the folder has seen run.
-  std::set<std::string> machine_folders;
+  std::optional<cluster::Sites> sites;                 // They are set if the folder has regions.
+  std::map<std::string, Machines> clusters;            // The keys are as in Target::name.
+  std::set<std::string> have_run;                      // The clusters that the folder has seen run.
   std::uint64_t days = 0;                              // As in Manifest.
   std::map<std::string, FolderAuthority> authorities;  // The keys are "node", "api" and "global".
 

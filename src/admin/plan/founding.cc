@@ -52,7 +52,7 @@ Status CheckNeverRan(const Facts& facts, const ClusterFacts& cluster) {
 std::string WhyTierIsUnknown(const Facts& facts) {
   for (const ClusterFacts& each : facts.clusters) {
     if (facts.tier_regions.empty() && !each.is_global() && each.HasReadyNode() &&
-        !each.region.ok() && each.region.error().code != ErrorCode::kUnsupported) {
+        !each.DoesApiRespond()) {
       return each.Qualify(each.region.error().message);
     }
   }
@@ -91,6 +91,15 @@ bool HasLoggedIdentities(const ClusterFacts& cluster) {
 }
 
 }  // namespace
+
+void PlanMarkingAsNew(const Facts& facts, const std::string& name, const Machines& machines,
+                      Plan& plan) {
+  if (facts.global_record() != nullptr) {
+    Record record = *facts.global_record();
+    record.joining[name] = machines;
+    plan.AddRecord(*facts.global(), std::move(record), "that " + name + " is new");
+  }
+}
 
 bool HasRun(const Facts& facts, const ClusterFacts& cluster) {
   const bool is_listed =
@@ -158,11 +167,8 @@ Status FoundPlanner::PlanPermits(const Facts& facts, const Clusters& unfounded, 
   }
   for (const ClusterFacts* each : unfounded) {
     const ClusterFacts* global = facts.global();
-    if (global != nullptr && global != each && RequireQuorum(*global, plan) &&
-        global->record.ok()) {
-      Record record = global->record->record;
-      record.joining[each->name] = each->machines;
-      plan.AddRecord(*global, std::move(record), "that " + each->name + " is new");
+    if (global != nullptr && global != each && RequireQuorum(*global, plan)) {
+      PlanMarkingAsNew(facts, each->name, each->machines, plan);
     }
     plan.Add({each->name,
               GrantPermit{each->machines.front(), each->seen.DescribeEmptyVolumes(each->machines),
@@ -225,11 +231,7 @@ void FoundPlanner::PlanFilling(const Facts& facts, const Identities& source,
     return;
   }
   new_.insert(fresh.name);
-  if (facts.global_record() != nullptr) {
-    Record record = *facts.global_record();
-    record.joining.try_emplace(fresh.name, fresh.machines);
-    plan.AddRecord(*facts.global(), std::move(record), "that " + fresh.name + " is new");
-  }
+  PlanMarkingAsNew(facts, fresh.name, fresh.machines, plan);
   for (const Step& step : copy.steps()) {
     plan.Add(step);
   }

@@ -48,6 +48,10 @@ class FoundPlanner final : public Planner {
   bool reads_identities_ = true;  // They are not read while machines are being waited for.
 };
 
+// Adds the step that records the cluster as one that lacks the identities of the others.
+void PlanMarkingAsNew(const Facts& facts, const std::string& name, const Machines& machines,
+                      Plan& plan);
+
 // Whether the cluster has had a log, whose locks may still be held.
 bool HasRun(const Facts& facts, const ClusterFacts& cluster);
 

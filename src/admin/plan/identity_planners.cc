@@ -60,7 +60,8 @@ Needs IdentityPlanner::needs() const {
   if (!results_.empty() && !result().ok()) {
     return {};  // Nothing has changed, so no region can have missed it.
   }
-  Needs needs{.regions = true, .insists_on_api = true};
+  Needs needs{
+      .regions = true, .insists_on_api = true, .is_urgent = TakesAway() && results_.empty()};
   if (AddsToken() && results_.empty()) {
     needs.revoked = change_.request.token_sha256;
   } else if (TakesAway() && !results_.empty()) {
@@ -82,6 +83,7 @@ Status IdentityPlanner::PlanRefusal(Plan& plan) const {
 }
 
 void IdentityPlanner::PlanSending(const Facts& facts, const ClusterFacts& cluster, Plan& plan) {
+  sent_to_[cluster.name] = cluster.endpoints;
   if (LeadsElsewhere(cluster)) {
     results_.emplace(cluster.name, UnavailableError(cluster.region.error().message));
   } else if (!HasYetToStart(facts, cluster)) {
@@ -100,7 +102,12 @@ Status IdentityPlanner::AddSteps(const Facts& facts, BootTime /*now*/, Plan& pla
   }
   const bool has_sent = !results_.empty();
   Status unread = facts.region_list;
-  std::erase_if(results_, [&](const auto& entry) { return facts.Find(entry.first) == nullptr; });
+  // The change is sent again to a cluster that has turned out to be elsewhere.
+  std::erase_if(results_, [&](const auto& entry) {
+    const ClusterFacts* cluster = facts.Find(entry.first);
+    return cluster == nullptr || HasYetToStart(facts, *cluster) || LeadsElsewhere(*cluster) ||
+           cluster->endpoints != sent_to_[entry.first];
+  });
   for (const ClusterFacts& each : facts.clusters) {
     if (!results_.contains(each.name)) {
       PlanSending(facts, each, plan);
@@ -135,6 +142,7 @@ Status IdentityPlanner::OnResult(const Step& step, const Result<Effect>& result)
     revoked_ = IsRevokedToken(result.error()) ? result.error() : revoked_;
   } else if (step.Is<ChangeIdentity>()) {
     results_.insert_or_assign(step.cluster, result->identity);
+    has_changed_ = has_changed_ || result->identity.changed;
   }
   return {};
 }
@@ -142,15 +150,13 @@ Status IdentityPlanner::OnResult(const Step& step, const Result<Effect>& result)
 Result<client::IdentityResult> IdentityPlanner::result() const {
   HF_CHECK(!results_.empty(), "the change was sent");
   Result<client::IdentityResult> best = results_.begin()->second;
-  bool has_changed = false;
   for (const auto& [name, result] : results_) {
-    has_changed = has_changed || (result.ok() && result->changed);
     if (result.ok() && !best.ok()) {
       best = result;
     }
   }
   if (best.ok()) {
-    best->changed = has_changed;
+    best->changed = has_changed_;
   }
   return best;
 }

@@ -5,6 +5,8 @@
 
 #include <map>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "admin/plan/planner.h"
 
@@ -37,9 +39,11 @@ class IdentityPlanner final : public Planner {
 
   const ChangeIdentity change_;
   std::map<std::string, Result<client::IdentityResult>> results_;  // The keys name the clusters.
+  std::map<std::string, std::vector<std::string>> sent_to_;        // The endpoints that were used.
   Status revoked_;  // It fails if a cluster has revoked the token that is to be added.
   Status unread_;   // It fails if the last look could have overlooked a region or a token.
   bool has_several_ = false;
+  bool has_changed_ = false;
 };
 
 // Gives all clusters the identities of one of them.

@@ -1,6 +1,7 @@
 #include "admin/plan/machine_list.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -36,6 +37,20 @@ std::string WhyNotChanged(const cluster::Observation& seen, const ListChange& ch
     return seen.view->MachineOf(member) != nullptr;
   });
   return has_left ? "" : "a member has yet to be removed";
+}
+
+void PlanDepartures(const ClusterFacts& cluster, const Machines& wanted, Plan& plan) {
+  constexpr std::size_t kDepartedMax = 64;
+  Record record = cluster.record.ok() ? cluster.record->record : Record();
+  for (const Machine& machine : cluster.machines) {
+    if (!IsListed(wanted, machine) && !std::ranges::contains(record.departed, machine.name)) {
+      record.departed.push_back(machine.name);
+    }
+  }
+  while (record.departed.size() > kDepartedMax) {
+    record.departed.erase(record.departed.begin());
+  }
+  plan.AddRecord(cluster, std::move(record), "which machines leave");
 }
 
 }  // namespace
@@ -94,6 +109,7 @@ Status PlanStoringList(const Facts& facts, const ClusterFacts& cluster, const Li
     }
   }
   if (is_new) {
+    PlanDepartures(cluster, change.wanted, plan);
     // Supervisors of release 0.4.0 show the list only in their next reports.
     if (const Step store{cluster.name, StoreMachines{change.wanted}};
         cluster.record.ok() || !plan.WasTaken(store)) {

@@ -53,7 +53,18 @@ std::set<std::string> MachinesPlanner::ListClaims(const Facts& facts) const {
   return names;
 }
 
+// A repeated command finds the machine no longer listed.
+Status MachinesPlanner::CheckKnown(const ClusterFacts& cluster, const std::string& name) const {
+  if (seen_names_.contains({cluster.name, name}) ||
+      (cluster.record.ok() && std::ranges::contains(cluster.record->record.departed, name))) {
+    return {};
+  }
+  return InvalidArgument("NAME", "a name that `holdfast cluster status` shows",
+                         cluster.Qualify("the cluster has no machine named " + name));
+}
+
 Result<ListChange> MachinesPlanner::ReplaceInList(const ClusterFacts& cluster) const {
+  HF_RETURN_IF_ERROR(CheckKnown(cluster, request_.replace));
   ListChange change{cluster.machines, {}, request_.like};
   const auto old = std::ranges::find(change.wanted, request_.replace, &Machine::name);
   if (request_.with.has_value()) {
@@ -66,8 +77,11 @@ Result<ListChange> MachinesPlanner::ReplaceInList(const ClusterFacts& cluster) c
     if (is_listed) {
       return change;
     }
-    return InvalidArgument("NAME", "a name that `holdfast cluster status` shows",
-                           "the cluster has no machine named " + request_.replace);
+    return InvalidArgument(
+        "NAME", "a name that `holdfast cluster status` shows",
+        request_.replace + " is no longer in the cluster's list, which is " +
+            FormatMachines(cluster.machines) +
+            "; replace the machine that has taken its place, or use `holdfast cluster add`");
   }
   if (!is_listed && old->name == change.fresh.front().name) {
     return InvalidArgument("--with", "a new name", "a machine at another address needs a new name");
@@ -76,20 +90,14 @@ Result<ListChange> MachinesPlanner::ReplaceInList(const ClusterFacts& cluster) c
   return change;
 }
 
-Result<ListChange> MachinesPlanner::EditList(const Facts& facts,
-                                             const ClusterFacts& cluster) const {
+Result<ListChange> MachinesPlanner::EditList(const ClusterFacts& cluster) const {
   if (!request_.replace.empty()) {
     return ReplaceInList(cluster);
   }
   ListChange change{cluster.machines, InCluster(cluster, request_.add), request_.like};
   AddMissing(change.fresh, change.wanted);
   for (const std::string& name : request_.remove) {
-    // A repeated command finds the machine no longer listed, so only a name that nothing knows is
-    // taken for a mistake.
-    if (!seen_names_.contains(name) && !facts.folder.machine_folders.contains(name)) {
-      return InvalidArgument("NAME", "a name that `holdfast cluster status` shows",
-                             "the cluster has no machine named " + name);
-    }
+    HF_RETURN_IF_ERROR(CheckKnown(cluster, name));
     std::erase_if(change.wanted, [&](const Machine& machine) { return machine.name == name; });
   }
   return change;
@@ -157,17 +165,18 @@ Status MachinesPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) {
     if (!RequireQuorum(*role, plan)) {
       return {};
     }
-    for (const cluster::Contact& contact : role->seen.contacts) {
-      seen_names_.insert(contact.machine.name);
+    for (const Machines& machines : {role->machines, role->view().VotingMachines()}) {
+      for (const Machine& machine : machines) {
+        seen_names_.emplace(role->name, machine.name);
+      }
     }
-    HF_ASSIGN_OR_RETURN(changes.emplace_back(), EditList(facts, *role));
+    HF_ASSIGN_OR_RETURN(changes.emplace_back(), EditList(*role));
   }
   for (std::size_t i = 0; i < roles.size(); ++i) {
     HF_RETURN_IF_ERROR(PlanStoringList(facts, *roles[i], changes[i], plan));
   }
   // The folder has all roles of the machine before the command asks for it to be copied.
-  if (facts.folder.exists && !changes.back().fresh.empty() &&
-      CheckMayIssue(facts, *roles.back()).ok()) {
+  if (facts.folder.exists && !changes.back().fresh.empty()) {
     plan.AddOnce({roles.back()->name, AskToInstall{changes.back().fresh}});
   }
   for (std::size_t i = 0; i < roles.size() && !request_.replace.empty(); ++i) {

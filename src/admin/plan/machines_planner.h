@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "admin/plan/machine_list.h"
@@ -42,15 +43,16 @@ class MachinesPlanner final : public Planner {
 
   // A region comes before the global cluster, which takes the zone of a new voter from it.
   std::vector<const ClusterFacts*> ListRoles(const Facts& facts) const;
-  Result<ListChange> EditList(const Facts& facts, const ClusterFacts& cluster) const;
+  Status CheckKnown(const ClusterFacts& cluster, const std::string& name) const;
+  Result<ListChange> EditList(const ClusterFacts& cluster) const;
   Result<ListChange> ReplaceInList(const ClusterFacts& cluster) const;
   void PlanRepair(const ClusterFacts& cluster, const Machine& machine, BootTime now, Plan& plan);
 
   const MachinesRequest request_;
   std::optional<BootTime> began_;
   Status tier_failure_;  // The machine's voter was left out, because the tier has no quorum.
-  std::set<std::string> seen_names_;
-  std::map<std::string, Repair> repairs_;  // The keys name the clusters.
+  std::set<std::pair<std::string, std::string>> seen_names_;  // Clusters, and their machines.
+  std::map<std::string, Repair> repairs_;                     // The keys name the clusters.
 };
 
 }  // namespace holdfast::admin

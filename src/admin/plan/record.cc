@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/base/names.h"
+
 namespace holdfast::admin {
 namespace {
 
@@ -21,7 +23,10 @@ MachineLists DecodeLists(const Json& json) {
   for (const auto& [name, text] : json.items()) {
     const Result<cluster::Machines> machines =
         cluster::ParseMachines(text.get<std::string>(), name);
-    lists[name] = machines.ok() ? *machines : cluster::Machines();
+    // The name becomes that of a folder.
+    if (names::ValidateLabel(name, "region").ok()) {
+      lists[name] = machines.ok() ? *machines : cluster::Machines();
+    }
   }
   return lists;
 }
@@ -29,7 +34,9 @@ MachineLists DecodeLists(const Json& json) {
 }  // namespace
 
 std::string EncodeRecord(const Record& record) {
-  Json json = {{"joining", EncodeLists(record.joining)}, {"removed", EncodeLists(record.removed)}};
+  Json json = {{"departed", record.departed},
+               {"joining", EncodeLists(record.joining)},
+               {"removed", EncodeLists(record.removed)}};
   if (const auto& claim = record.claim) {
     json["claim"] = {{"id", claim->id},
                      {"user", claim->user},
@@ -52,6 +59,7 @@ Record DecodeRecord(const std::string& text) {
   Record record;
   try {
     const Json json = Json::parse(text);
+    json.at("departed").get_to(record.departed);
     record.joining = DecodeLists(json.at("joining"));
     record.removed = DecodeLists(json.at("removed"));
     if (json.contains("claim")) {

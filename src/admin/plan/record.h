@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/base/time.h"
 #include "service/cluster/machines.h"
@@ -41,6 +42,9 @@ struct CaProgress {
 struct Record {
   std::optional<Claim> claim;
   std::optional<CaProgress> replacement;
+  // The machines that were last taken off the list, the oldest first. By them, a repeated command
+  // is told from one with a mistyped name.
+  std::vector<std::string> departed;
   // Only the global cluster has these two, because the tier lists neither kind of region. The first
   // has the clusters that still lack the identities of the others.
   std::map<std::string, cluster::Machines> joining;

@@ -38,10 +38,19 @@ Status AddRegionPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) 
     return InvalidArgument("REGION", "NAME=HOST,...", name_ + " has other machines");
   }
   cluster::Sites sites = facts.DescribeSites();
+  // An earlier command may have named other machines. Their voter goes while that is still known.
+  std::erase_if(sites.global.machines, [&](const Machine& voter) {
+    return known != nullptr && !known->is_found() && !HasRun(facts, *known) &&
+           FindMachine(known->machines, voter.name) != nullptr &&
+           FindMachine(machines_, voter.name) == nullptr;
+  });
   const cluster::Manifest region = sites.SetRegion(name_, machines_);
   HF_RETURN_IF_ERROR(sites.Check());
   HF_RETURN_IF_ERROR(CheckMayIssue(facts, global));
 
+  if (sites.global.machines != global.machines) {
+    HF_RETURN_IF_ERROR(PlanStoringList(facts, global, {sites.global.machines, {}}, plan));
+  }
   // Other commands would delete the new folders of a region that counts as removed.
   Record record = global.record.ok() ? global.record->record : Record();
   if (record.removed.erase(name_) > 0) {
@@ -49,8 +58,7 @@ Status AddRegionPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) 
   }
   plan.AddOnce({name_, WriteRegionFolders{machines_}});
   if (known == nullptr || !(known->is_found() || HasRun(facts, *known))) {
-    record.joining[name_] = machines_;
-    plan.AddRecord(global, record, "that " + name_ + " is new");
+    PlanMarkingAsNew(facts, name_, machines_, plan);
   }
   ListChange voters{sites.VotersWith(region), {}};
   for (const Machine& voter : voters.wanted) {
@@ -125,7 +133,13 @@ Status RemoveRegionPlanner::PlanLeavingTier(const Facts& facts, Plan& plan) {
   return {};
 }
 
-Status RemoveRegionPlanner::AddSteps(const Facts& facts, BootTime /*now*/, Plan& plan) {
+Status RemoveRegionPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) {
+  if (response_.outcome == SteerOutcome::kPending) {
+    pending_since_ = pending_since_.value_or(now);
+    if (now - *pending_since_ >= wait_) {
+      return DeadlineExceededError(response_.message);
+    }
+  }
   if (facts.folder.sites.has_value()) {
     if (!RequireQuorum(*facts.global(), plan)) {
       return {};

@@ -33,8 +33,9 @@ class AddRegionPlanner final : public Planner {
 // Without an administrator's folder that has regions, it only tells the tier.
 class RemoveRegionPlanner final : public Planner {
  public:
-  RemoveRegionPlanner(std::string name, std::string reason)
-      : name_(std::move(name)), reason_(std::move(reason)) {}
+  // It gives up once the tier has kept the request pending for `wait`.
+  RemoveRegionPlanner(std::string name, std::string reason, Duration wait = Seconds(900))
+      : name_(std::move(name)), reason_(std::move(reason)), wait_(wait) {}
 
   Needs needs() const override { return {.regions = true, .insists_on_api = true}; }
   std::set<std::string> ListClaims(const Facts& facts) const override;
@@ -52,6 +53,8 @@ class RemoveRegionPlanner final : public Planner {
 
   const std::string name_;
   const std::string reason_;
+  const Duration wait_;
+  std::optional<BootTime> pending_since_;
   client::SteerResult response_;
   std::optional<Machines> machines_;
 };

@@ -54,7 +54,7 @@ class ModelExecutor {
     return world_.Touch(name_).hosts.GrantPermit(step.machine, step.volumes);
   }
   Status operator()(const StoreMachines& step) {
-    const std::int64_t revision = cluster().seen.view.value_or(cluster::View()).machines_revision;
+    const std::int64_t revision = cluster().view().machines_revision;
     return SendThroughQuorum([&](cluster::ModelCluster& hosts, const Machine& through) {
       return hosts.StoreMachines(through, step.machines, revision, cluster().holder());
     });
@@ -229,7 +229,6 @@ void ModelWorkstation::WriteFolder(const std::string& cluster, const Machine& ma
   if (is_region) {
     role.credentials.tier = Issue(folder_.AuthorityOf(kGlobalAuthority));
   }
-  folder_.machine_folders.insert(machine.name);
 }
 
 Directory ModelWorkstation::CreateDirectory(const std::optional<std::string>& only) const {
@@ -274,12 +273,7 @@ void ModelWorkstation::AskSupervisors(const Target& target, const Needs& needs,
                                             .needs_api_keys = own.api_issuer != next});
     }
   }
-  const Result<cluster::StoredRecord> stored =
-      SendToAny(facts.ListMachinesWithQuorum(),
-                [&](const Machine& through) { return site.hosts.GetRecord(through); });
-  if (stored.ok()) {
-    facts.SetRecord({DecodeRecord(stored->text), stored->revision}, stored->view, target);
-  }
+  facts.ReadRecord(target, [&](const Machine& through) { return site.hosts.GetRecord(through); });
 }
 
 void ModelWorkstation::AskApi(const Needs& needs, ClusterFacts& facts) const {
@@ -287,11 +281,9 @@ void ModelWorkstation::AskApi(const Needs& needs, ClusterFacts& facts) const {
   if (log == nullptr) {
     return;
   }
-  if (facts.name.empty()) {
+  if (facts.name.empty() || facts.is_global()) {
     facts.SetRegion(UnsupportedError("this service has no regions"));
-    return;
-  }
-  if (!facts.is_global()) {
+  } else {
     facts.SetRegion(world_->DescribeRegions(facts.name, *log));
   }
   if (needs.identities || needs.revoked.has_value()) {
@@ -306,7 +298,9 @@ Facts ModelWorkstation::Observe(const std::vector<Target>& targets, const Needs&
   facts.folder = folder_;
   for (const Target& target : targets) {
     ClusterFacts& each = facts.clusters.emplace_back(target);
-    AskSupervisors(target, needs, each);
+    if (!needs.is_urgent) {
+      AskSupervisors(target, needs, each);
+    }
     if (each.record.ok() && each.record->record.claim.has_value()) {
       const Claim claim = each.record->record.claim.value_or(Claim());
       each.record->is_owner_gone = claim.host == host && !running.contains(claim.id);

@@ -107,10 +107,11 @@ class Planners : public testing::Test {
 };
 
 TEST_F(Planners, ADryRunListsTheStepsAndChangesNothing) {
-  EXPECT_THAT(Preview(ann_, MachinesPlanner({.replace = "b", .with = Hosts("d")[0]})),
-              ElementsAre("write the folder of d", "change the list of machines to a,d,c",
-                          "ask you to install the folder of d",
-                          "wait until the voters are a,d,c, and are healthy"));
+  EXPECT_THAT(
+      Preview(ann_, MachinesPlanner({.replace = "b", .with = Hosts("d")[0]})),
+      ElementsAre("write the folder of d", "record which machines leave",
+                  "change the list of machines to a,d,c", "ask you to install the folder of d",
+                  "wait until the voters are a,d,c, and are healthy"));
   EXPECT_THAT(Preview(ann_, ReplaceCa("a,b,c")),
               Contains("make c refuse the old CA, and restart it"));
   EXPECT_EQ(world_.ListMachines(""), Hosts("a,b,c"));
@@ -149,6 +150,20 @@ TEST_F(Planners, ARemovalThatWouldCostTheQuorumIsRefused) {
   world_.Apply("a", &ModelCluster::Stop);
   EXPECT_THAT(Run(ann_, MachinesPlanner({.remove = {"b"}})), HasSubstr("would lose its quorum"));
   EXPECT_THAT(Run(ann_, MachinesPlanner({.remove = {"x"}})), HasSubstr("no machine named x"));
+  EXPECT_THAT(Run(ann_, MachinesPlanner({.replace = "x", .with = Hosts("a")[0]})),
+              HasSubstr("no machine named x"));
+}
+
+TEST_F(Planners, AMoveToAMistypedHostIsCorrectedOrUndone) {
+  installs_ = false;
+  const auto move = [](const char* from, const char* to, bool no_wait = false) {
+    return MachinesPlanner({.replace = from, .with = Hosts(to)[0], .no_wait = no_wait});
+  };
+  EXPECT_EQ(Run(ann_, move("c", "typo", true)), "done");
+  EXPECT_THAT(Run(bob_, move("c", "d")), HasSubstr("replace the machine that has taken its place"));
+  EXPECT_EQ(Run(bob_, move("typo", "c")), "done");
+  EXPECT_TRUE(world_.sites().at("").hosts.IsWhole());
+  EXPECT_EQ(world_.ListMachines(""), Hosts("a,b,c"));
 }
 
 TEST_F(Planners, ARemovalWaitsForNodesThatAreNotReady) {
@@ -246,6 +261,14 @@ TEST_F(RegionPlanners, AnyFolderRemovesARegionThatHasNeverRun) {
   EXPECT_FALSE(ann_.folder().clusters.contains("typo"));
 }
 
+TEST_F(RegionPlanners, ARegionWithAMistypedHostIsAddedAgainWithTheRightOne) {
+  installs_ = false;
+  EXPECT_THAT(Run(ann_, AddRegionPlanner("ap", Hosts("typo"), "seed")), HasSubstr("unreachable"));
+  installs_ = true;
+  EXPECT_EQ(Run(bob_, AddRegionPlanner("ap", Hosts("e"), "seed")), "done");
+  EXPECT_EQ(world_.ListMachines("global"), cluster::VotersOn(Hosts("a,d,w,e")));
+}
+
 TEST_F(RegionPlanners, AnOldFolderRemovesTheVotersOfALostRegionThatItHasNeverSeen) {
   EXPECT_EQ(Run(ann_, AddRegionPlanner("ap", Hosts("e"), "seed")), "done");
   world_.Apply("e", &ModelCluster::Stop);
@@ -275,6 +298,7 @@ TEST(Record, SurvivesItsEncodingAndIsEmptyIfDamaged) {
   const Record record{
       .claim = Claim{"id", "ann", "desk", 7, "holdfast \"x\"", WallTime(Seconds(9))},
       .replacement = CaProgress{"api", "node", "members", "ann@desk"},
+      .departed = {"c"},
       .joining = {{"ap", Hosts("x=a:7500,b")}},
       .removed = {{"us", {}}}};
   const std::string text = EncodeRecord(record);

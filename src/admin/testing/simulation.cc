@@ -81,13 +81,14 @@ class Simulation {
   void InstallLater(const ModelWorkstation::Roles& roles);
   void Open(Task task);
 
-  // These four are the administrators' part.
+  // These are the administrators' part.
   void Direct(Administrator& administrator);
   void Start(Administrator& administrator, const Task& task);
   void Advance(Administrator& administrator);
   void Conclude(Administrator& administrator, Status outcome);
   void CheckTurns(const ModelCommand& command, const Step& step);
   bool IsLockedOut(const ModelWorkstation& workstation) const;
+  bool ListsMember(const ModelWorkstation& workstation, const std::string& cluster) const;
   void StopMachines(const std::string& region);
 
   void InjectFault();
@@ -161,13 +162,25 @@ void Simulation::StopMachines(const std::string& region) {
   }
 }
 
+// Without regions, nothing leads from machines that have all left to the present ones.
 bool Simulation::IsLockedOut(const ModelWorkstation& workstation) const {
   return std::ranges::any_of(workload_.ListClusters(), [&](const std::string& cluster) {
     const Machines machines = world_.ListMachines(cluster);
-    return !machines.empty() && std::ranges::none_of(machines, [&](const Machine& machine) {
-      return workstation.Reaches(cluster, machine.name);
-    });
+    const auto is_reached = [&](const Machine& each) {
+      return workstation.Reaches(cluster, each.name);
+    };
+    return !machines.empty() && (std::ranges::none_of(machines, is_reached) ||
+                                 (cluster.empty() && !ListsMember(workstation, cluster)));
   });
+}
+
+bool Simulation::ListsMember(const ModelWorkstation& workstation,
+                             const std::string& cluster) const {
+  const auto& lists = workstation.folder().clusters;
+  return lists.contains(cluster) &&
+         std::ranges::any_of(lists.at(cluster), [&](const Machine& each) {
+           return IsListed(world_.ListMachines(cluster), each);
+         });
 }
 
 void Simulation::Direct(Administrator& administrator) {
@@ -186,12 +199,13 @@ void Simulation::Direct(Administrator& administrator) {
   }
   Administrator& other = administrators_[&administrator == &administrators_.front() ? 1 : 0];
   ModelWorkstation& own = administrator.workstation;
-  if (IsLockedOut(own) && !world_.OneIn(4)) {
+  if (IsLockedOut(own) && !IsLockedOut(other.workstation) && !world_.OneIn(4)) {
     own = other.workstation;
   } else if (world_.OneIn(12)) {
     copies_.push_back(own);
   } else if (const ModelWorkstation old = workload_.Pick(copies_);
-             world_.OneIn(4) && old.folder().authorities == own.folder().authorities) {
+             world_.OneIn(4) && !IsLockedOut(other.workstation) &&
+             old.folder().authorities == own.folder().authorities) {
     Note("old folder", administrator.name);
     own = old;
   }
@@ -219,8 +233,8 @@ void Simulation::Start(Administrator& administrator, const Task& task) {
                     fmt::join(machines.remove, ","), machines.replace,
                     machines.with.value_or(Machine()).name, task.identity.request.name,
                     task.identity.request.token_sha256.substr(0, 12)));
-  // The profile of a region exists only once a command has brought the folder up to date.
-  if (task.only.has_value() && !administrator.workstation.folder().clusters.contains(*task.only)) {
+  // The profile of a region leads to it only once a command has brought the folder up to date.
+  if (task.only.has_value() && !ListsMember(administrator.workstation, *task.only)) {
     Start(administrator, {.kind = Task::Kind::kStatus, .text = "status"});
     return;
   }
@@ -238,8 +252,8 @@ void Simulation::Start(Administrator& administrator, const Task& task) {
 }
 
 void Simulation::CheckTurns(const ModelCommand& command, const Step& step) {
-  const cluster::Observation& seen = command.change().facts().Find(step.cluster)->seen;
-  std::vector<std::string>& turns = turns_[seen.view.value_or(cluster::View()).etcd_id];
+  const cluster::View view = command.change().facts().Find(step.cluster)->view();
+  std::vector<std::string>& turns = turns_[view.etcd_id];
   if (turns.empty() || turns.back() != command.id()) {
     world_.Require(!std::ranges::contains(turns, command.id()), "one command changes at a time");
     turns.push_back(command.id());
@@ -462,7 +476,7 @@ void Simulation::Finish() {
     }
     Administrator& administrator = administrators_[static_cast<std::size_t>(i / 2 % 2)];
     const Administrator& other = administrators_[static_cast<std::size_t>(1 - i / 2 % 2)];
-    if (IsLockedOut(administrator.workstation)) {
+    if (IsLockedOut(administrator.workstation) && !IsLockedOut(other.workstation)) {
       administrator.workstation = other.workstation;
     }
     for (const Task& task : std::vector(open_)) {

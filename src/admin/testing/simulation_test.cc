@@ -15,8 +15,10 @@ namespace {
 constexpr std::uint32_t kSeeds = 100;
 
 TEST(Administrators, KeepTheirRulesUnderFaults) {
-  const std::uint32_t first = getenv("FIRST") ? static_cast<unsigned>(atoi(getenv("FIRST"))) : 1; // TMP
-  const std::uint32_t seeds = getenv("COUNT") ? static_cast<unsigned>(atoi(getenv("COUNT"))) : testing_support::Scaled(kSeeds, 4U); // TMP
+  const std::uint32_t first =
+      getenv("FIRST") ? static_cast<unsigned>(atoi(getenv("FIRST"))) : 1;  // TMP
+  const std::uint32_t seeds = getenv("COUNT") ? static_cast<unsigned>(atoi(getenv("COUNT")))
+                                              : testing_support::Scaled(kSeeds, 4U);  // TMP
   std::map<std::string, int> events;
   for (std::uint32_t seed = first; seed < first + seeds; ++seed) {
     const SimulationResult result = SimulateAdministrators(seed);
@@ -25,13 +27,32 @@ TEST(Administrators, KeepTheirRulesUnderFaults) {
       events[event] += count;
     }
   }
-  for (const auto& [event, n] : events) printf("%s=%d; ", event.c_str(), n); // TMP
-  for (const char* event :
-       {"found", "add", "remove", "move", "repair", "replace-ca", "region add", "region remove",
-        "identity add", "identity rotate", "identity revoke", "identity set", "identity remove",
-        "identity sync", "crash", "wipe", "interruption", "pause", "takeover", "old folder",
-        "refusal of a second command", "restore beside a quorum", "restore of a region",
-        "loss of a region"}) {
+  for (const auto& [event, n] : events)
+    printf("%s=%d; ", event.c_str(), n);  // TMP
+  for (const char* event : {"found",
+                            "add",
+                            "remove",
+                            "move",
+                            "repair",
+                            "replace-ca",
+                            "region add",
+                            "region remove",
+                            "identity add",
+                            "identity rotate",
+                            "identity revoke",
+                            "identity set",
+                            "identity remove",
+                            "identity sync",
+                            "crash",
+                            "wipe",
+                            "interruption",
+                            "pause",
+                            "takeover",
+                            "old folder",
+                            "refusal of a second command",
+                            "restore beside a quorum",
+                            "restore of a region",
+                            "loss of a region"}) {
     EXPECT_GE(events[event], static_cast<int>(seeds / 25)) << event;
   }
 }
@@ -53,7 +74,8 @@ TEST(Administrators, EachPlantedBugBreaksItsRule) {
     while (seed <= kSeeds && SimulateAdministrators(seed).violation != rule) {
       ++seed;
     }
-    printf("%s %u\n", rule.c_str(), seed); fflush(stdout); // TMP
+    printf("%s %u\n", rule.c_str(), seed);
+    fflush(stdout);  // TMP
     EXPECT_LE(seed, kSeeds) << rule;
   }
 }

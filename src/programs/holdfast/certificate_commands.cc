@@ -82,7 +82,8 @@ Result<int> RunCaReplacement(const Invocation& invocation, const CertificateOpti
   HF_ASSIGN_OR_RETURN(const cluster::Machines hosts, ParseConfirmedHosts(options));
   HF_ASSIGN_OR_RETURN(const auto workstation,
                       OpenWorkstation(invocation, options.admin, admin::Workstation::Scope::kAll));
-  admin::ReplaceCaPlanner planner({hosts, options.clients_ready, options.stop_after},
+  admin::ReplaceCaPlanner planner({hosts, options.clients_ready, options.stop_after,
+                                   options.admin.timeout.value_or(kResponseWait)},
                                   admin::CreateClaim({}).owner());
   const auto run = RunOptionsOf(invocation, options.admin.timeout, options.admin.dry_run);
   HF_ASSIGN_OR_RETURN(const admin::RunResult result, workstation->Run(planner, run));

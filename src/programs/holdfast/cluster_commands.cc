@@ -58,8 +58,8 @@ Result<int> ShowStatus(const Invocation& invocation, const ChangeOptions& option
 
 Result<int> Found(const Invocation& invocation, const ChangeOptions& options) {
   HF_ASSIGN_OR_RETURN(const auto workstation,
-                      OpenWorkstation(invocation, options.admin, Workstation::Scope::kProfile));
-  admin::FoundPlanner planner(ToHex(RandomId()));
+                      OpenWorkstation(invocation, options.admin, Workstation::Scope::kAll));
+  admin::FoundPlanner planner(ToHex(RandomId()), workstation->named_cluster());
   const auto run = RunOptionsOf(invocation, options.admin.timeout, options.admin.dry_run);
   HF_ASSIGN_OR_RETURN(const admin::RunResult result, workstation->Run(planner, run));
   if (run.is_dry_run) {
@@ -67,10 +67,6 @@ Result<int> Found(const Invocation& invocation, const ChangeOptions& options) {
   }
   HF_ASSIGN_OR_RETURN(const admin::Facts facts,
                       AwaitHealth(*workstation, std::min(run.timeout, kHealthWait)));
-  if (facts.folder.exists && !facts.folder.have_run.contains(facts.clusters.front().name)) {
-    PrintNotes(invocation, {"cannot write the file `founded` into the administrator's folder, so "
-                            "that could found the cluster again"});
-  }
   const admin::Health health = DescribeHealth(facts);
   PrintNotes(invocation, health.problems);
   Print(

@@ -133,6 +133,15 @@ Result<int> PreviewChange(const Invocation& invocation, const IdentityOptions& o
   return PrintSteps(invocation, run.preview);
 }
 
+// Regions with an external tier have identities and administrators of their own.
+void NameOtherRegions(const Invocation& invocation, const admin::Facts& facts) {
+  const auto& region = facts.clusters.front().region;
+  if (!facts.has_regions() && region.ok() && region->status.regions.size() > 1) {
+    PrintNotes(invocation, {"only the region " + region->status.region +
+                            " was changed, so repeat the command in each other region"});
+  }
+}
+
 Result<SentChange> SendChange(const Invocation& invocation, const IdentityOptions& options,
                               IdentityCall call) {
   HF_ASSIGN_OR_RETURN(const client::IdentityRequest request, IdentityRequestOf(options));
@@ -143,6 +152,7 @@ Result<SentChange> SendChange(const Invocation& invocation, const IdentityOption
   if (!result.ok()) {
     return complete.ok() ? result.error() : complete.error();
   }
+  NameOtherRegions(invocation, run.facts);
   SentChange sent{IdentityFields(result->identity, invocation.format), complete,
                   run.facts.has_regions() ? invocation.connection.endpoints
                                           : run.facts.clusters.front().endpoints};

@@ -1,4 +1,5 @@
 // The subcommands of `holdfast region`, which show and steer regions and domains.
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <functional>
@@ -216,11 +217,11 @@ int RemoveRegion(const Invocation& invocation, const SteerOptions& options) {
   if (!workstation.ok()) {
     return Fail(invocation, workstation.error());
   }
-  admin::RemoveRegionPlanner planner(options.request.region, options.reason);
+  const Duration wait = options.wait.value_or(kWaitDefault);
+  admin::RemoveRegionPlanner planner(options.request.region, options.reason, wait);
   const auto result =
       (*workstation)
-          ->Run(planner,
-                RunOptionsOf(invocation, options.wait.value_or(kWaitDefault), options.dry_run));
+          ->Run(planner, RunOptionsOf(invocation, std::max(wait, kWaitDefault), options.dry_run));
   if (result.ok() && options.dry_run) {
     return PrintSteps(invocation, result->preview);
   }
