@@ -43,7 +43,7 @@ Machines ChooseMachinesToAsk(const KnownMachines& known, const ReportRequester& 
   std::erase_if(candidates, [&](const Machine& machine) {
     return IsListed(chosen, machine) || machine.name == known.self.name;
   });
-  for (const Contact& contact : SurveyMachines(candidates, request).contacts) {
+  for (const Contact& contact : SurveyMachines(candidates, request, known.region).contacts) {
     if (!contact.report.has_value()) {
       continue;
     }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 #include <vector>
 
 #include "common/base/time.h"
@@ -39,6 +40,7 @@ struct KnownMachines {
   Machines configured;
   Machines callers;
   bool own_member_serves = false;  // It served a linearizable read in the last round.
+  std::string region = {};         // It has the same meaning as in Report.
 };
 
 // Returns the machines with which a round's survey begins. It first asks those that may belong to

@@ -18,6 +18,8 @@ class QuorumMemory {
   static constexpr Duration kLife = Seconds(30);
 
   // Takes in this round's observation, and sets `recent_voters` and `overlooked_voter` of `local`.
+  // The first call continues from the `overlooked_voter` that it is given, which the caller must
+  // therefore store after each call.
   void Update(const Observation& seen, BootTime now, LocalFacts& local);
 
  private:

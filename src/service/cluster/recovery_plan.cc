@@ -39,18 +39,40 @@ std::string FindObjection(const RecoveryRequest& recovery, const Contact& contac
   return {};
 }
 
+bool IsRelated(const RecoveryRequest& recovery, const Report& report) {
+  return report.membership.cluster == recovery.membership.cluster ||
+         IsListed(report.membership.machines, recovery.self);
+}
+
 }  // namespace
 
 Observation SurveyBeforeRecovery(const RecoveryRequest& recovery, const ReportRequester& request) {
-  KnownMachines known{recovery.self, recovery.membership, {}, {}, false};
+  KnownMachines known{recovery.self, recovery.membership, {}, {}, false, recovery.region};
   AddMissing(recovery.configured, known.membership.machines);
-  // The machines that an earlier recovery has replaced must not make this one void when they
-  // return.
-  AddMissing(recovery.membership.asked, known.membership.machines);
   for (const Contact& own : request({recovery.self})) {
     known.callers = own.report.value_or(Report()).callers;
   }
-  return SurveyMachines(ChooseMachinesToAsk(known, request), request);
+  Machines chosen = ChooseMachinesToAsk(known, request);
+
+  // The machines that an earlier recovery has replaced must not make this one void when they
+  // return, so they count as asked. But a quorum that may not object is not given up either.
+  Machines inherited = recovery.membership.asked;
+  std::erase_if(inherited, [&](const Machine& machine) { return IsListed(chosen, machine); });
+  Machines replaced;
+  for (const Contact& contact : request(inherited)) {
+    if (contact.report.has_value() && IsRelated(recovery, *contact.report)) {
+      chosen.push_back(contact.machine);
+    } else if (!contact.report.has_value() || !contact.report->has_quorum) {
+      replaced.push_back(contact.machine);
+    }
+  }
+  Observation seen = SurveyMachines(chosen, request, recovery.region);
+  for (const Machine& machine : replaced) {
+    if (!std::ranges::contains(seen.contacts, machine, &Contact::machine)) {
+      seen.contacts.push_back({machine, std::nullopt, "an earlier recovery has replaced it"});
+    }
+  }
+  return seen;
 }
 
 Result<Membership> PlanRecovery(const RecoveryRequest& recovery, const Observation& seen,

@@ -2,6 +2,8 @@
 // what the machine then records. It does no I/O.
 #pragma once
 
+#include <string>
+
 #include "common/base/time.h"
 #include "holdfast/result.h"
 #include "service/cluster/observation.h"
@@ -14,13 +16,15 @@ struct RecoveryRequest {
   Machine self;
   Membership membership;  // It is that of an empty disk if the machine has no usable one.
   Machines configured;
+  std::string region = {};  // It has the same meaning as in Report.
   bool migrates = false;
   bool restores = false;
   bool has_data = false;  // The disk has the data of a member or of a node.
 };
 
 // Asks every machine that this one knows of, including those that have recently called its
-// supervisor.
+// supervisor. A machine that only an earlier recovery has asked may serve an unrelated cluster by
+// now, so its report counts only if it has this machine's cluster ID or lists this machine.
 Observation SurveyBeforeRecovery(const RecoveryRequest& recovery, const ReportRequester& request);
 
 // Returns the membership of the recovered machine, which still lacks the IDs of the new etcd. Its

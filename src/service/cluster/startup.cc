@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/planted.h"
 #include "service/cluster/maintenance.h"
+#include "service/cluster/survey.h"
 
 namespace holdfast::cluster {
 namespace {
@@ -327,6 +328,9 @@ StartupPlan PlanMember(const LocalFacts& local, const Observation& seen) {
     return Take(Step::kDiscardMember, WithoutMember(own));
   }
   Membership record = own;
+  if (own.asked.empty()) {
+    record.asked = FindAskedMachines(own.cluster, seen);  // It may have joined with release 0.4.0.
+  }
   if (member != nullptr) {
     record.phase = member->is_learner ? Phase::kJoining : Phase::kVoter;
     record.machines = view->machines.empty() ? own.machines : view->machines;
@@ -522,6 +526,14 @@ std::string AdviseRecovery(const LocalFacts& local, const Observation& seen) {
   }
   return "; if most machines have lost their disks, run `holdfast recover` on one that still has "
          "its data, or `holdfast restore`";
+}
+
+std::string ExplainSetAside(const ClusterId& own, const ClusterId& next) {
+  if (next.generation > own.generation) {
+    return "the cluster was recovered on another machine, so the data here is set aside";
+  }
+  return "the recovery did not know of a quorum, so the recovered data is set aside; repeat all "
+         "changes to identities and namespaces that were made since the recovery";
 }
 
 Machines ChooseViewSources(const LocalFacts& local, const Observation& seen) {

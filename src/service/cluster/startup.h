@@ -40,7 +40,8 @@ struct LocalFacts {
   // The voters of this machine's cluster, if that has recently had a quorum. QuorumMemory sets this
   // field and the next.
   Machines recent_voters;
-  // The name of a machine whose quorum has recently made this cluster's recovery void.
+  // The name of a machine whose quorum has recently made this cluster's recovery void. The disk
+  // keeps it, so that a restart does not start the node.
   std::string overlooked_voter;
 };
 
@@ -76,6 +77,9 @@ StartupPlan PlanStartup(const LocalFacts& local, const Observation& seen);
 // semicolon. It is empty while any machine reports a quorum, and if nothing shows that a cluster
 // has ever had state.
 std::string AdviseRecovery(const LocalFacts& local, const Observation& seen);
+
+// Returns the warning for a machine that sets the data of `own` aside in order to join `next`.
+std::string ExplainSetAside(const ClusterId& own, const ClusterId& next);
 
 // Returns the machines from whose members this round's view may be read, in the order to try them.
 Machines ChooseViewSources(const LocalFacts& local, const Observation& seen);

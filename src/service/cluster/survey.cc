@@ -81,21 +81,40 @@ const View* FindNewestView(const Observation& seen) {
 // Returns the machines to which the reports so far lead.
 Machines FindNamedMachines(const Observation& seen) {
   Machines named;
-  if (const Report* newest = seen.NewestCluster(); newest != nullptr) {
+  const Report* newest = seen.NewestCluster();
+  if (newest != nullptr) {
     named = newest->membership.machines;
-    if (const View* view = FindNewestView(seen); view != nullptr) {
-      AddMissing(view->machines, named);
-      AddMissing(view->VotingMachines(), named);
-    }
+  }
+  if (const View* view = FindNewestView(seen); view != nullptr) {
+    AddMissing(view->machines, named);
+    AddMissing(view->VotingMachines(), named);
     return named;
   }
-  // A machine that has left still knows its successors.
+  // Without a view, that list may be outdated. Another voter may have a later one, and a machine
+  // that has left still knows its successors.
   for (const Contact& contact : seen.contacts) {
-    if (contact.report.has_value() && contact.report->membership.phase == Phase::kNoMember) {
-      AddMissing(contact.report->membership.machines, named);
+    if (!contact.report.has_value()) {
+      continue;
+    }
+    const Membership& other = contact.report->membership;
+    const bool is_fellow_voter = newest != nullptr && other.phase == Phase::kVoter &&
+                                 other.cluster == newest->membership.cluster;
+    if (is_fellow_voter || other.phase == Phase::kNoMember) {
+      AddMissing(other.machines, named);
     }
   }
   return named;
+}
+
+// A machine that joined with release 0.4.0 has not stored whom its cluster's recovery asked. Its
+// report must not make that recovery count as knowing of every machine.
+void CompleteAskedMachines(Observation& seen) {
+  for (Contact& contact : seen.contacts) {
+    if (contact.report.has_value() && contact.report->membership.asked.empty()) {
+      Membership& membership = contact.report->membership;
+      membership.asked = FindAskedMachines(membership.cluster, seen);
+    }
+  }
 }
 
 // One supervisor may have been reached both through a bare address and through its listed one,
@@ -144,10 +163,21 @@ void RefreshBlockedStreams(Surveyor again, Observation& seen) {
 
 }  // namespace
 
+Machines FindAskedMachines(const ClusterId& cluster, const Observation& seen) {
+  for (const Contact& contact : seen.contacts) {
+    if (contact.report.has_value() && contact.report->membership.cluster == cluster &&
+        !contact.report->membership.asked.empty()) {
+      return contact.report->membership.asked;
+    }
+  }
+  return {};
+}
+
 Observation SurveyMachines(const Machines& machines, const ReportRequester& request,
                            const std::string& region) {
   Surveyor surveyor(request, region);
   for (Machines next = machines; surveyor.Ask(next);) {
+    CompleteAskedMachines(surveyor.seen());
     next = FindNamedMachines(surveyor.seen());
   }
   Observation seen = std::move(surveyor.seen());

@@ -18,8 +18,11 @@ using ReportRequester = std::function<std::vector<Contact>(const Machines&)>;
 //
 // A machine without a name is only an address. Its contact takes the name in the report, and is
 // dropped if it is silent or duplicates another contact. Unless `region` is empty, a report from
-// another region counts as no report.
+// another region counts as no report. A report without `asked` gets that of FindAskedMachines.
 Observation SurveyMachines(const Machines& machines, const ReportRequester& request,
                            const std::string& region = {});
+
+// Returns the machines that the recovery of this cluster has asked, if any report has them.
+Machines FindAskedMachines(const ClusterId& cluster, const Observation& seen);
 
 }  // namespace holdfast::cluster

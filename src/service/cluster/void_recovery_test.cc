@@ -1,6 +1,8 @@
 // A machine whose folder lists peers that have since been replaced loses its disk. It must find its
 // cluster, and a recovery on it must not end the quorum of the machines that it does not know.
 #include <random>
+#include <utility>
+#include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -63,6 +65,23 @@ class StaleList : public ::testing::Test {
     SetConnected(false);
     ASSERT_TRUE(cluster_.Recover(kA).ok());
     SetConnected(true);
+  }
+
+  // Reinstalls these hosts as an unrelated cluster.
+  void FoundOtherCluster(const std::vector<Host>& hosts, const std::string& region) {
+    Machines machines;
+    for (const Host host : hosts) {
+      machines.push_back(all_[host]);
+    }
+    for (const Host host : hosts) {
+      cluster_.Wipe(host);
+      cluster_.InstallFolder(host, {all_[host], machines, region});
+      cluster_.Start(host);
+    }
+    RunFor(Seconds(2));
+    ASSERT_TRUE(cluster_.GrantPermit(machines.front()).ok());
+    RunFor(Seconds(20));
+    ASSERT_TRUE(ReportOf(hosts.back()).node_is_ready) << cluster_.Describe();
   }
 
   void SetConnected(bool is_connected) {
@@ -129,6 +148,112 @@ TEST_F(StaleList, AVoidRecoveryThatHasGrantedWaitsForTheOperator) {
   EXPECT_FALSE(ReportOf(kA).node_runs);
   RunFor(QuorumMemory::kLife);
   EXPECT_TRUE(ReportOf(kA).node_is_ready);
+}
+
+TEST_F(StaleList, ARecoveryFindsTheQuorumThroughAMachineThatHasLeft) {
+  MoveTo("a,b,c");
+  cluster_.Stop(kA);
+  const View view = cluster_.GetRecord(all_[kB])->view;
+  ASSERT_TRUE(cluster_.StoreMachines(all_[kB], {all_[kD], all_[kE]}, view.machines_revision).ok());
+  cluster_.Start(kD);
+  cluster_.Start(kE);
+  RunFor(Seconds(60));
+  ASSERT_EQ(ReportOf(kB).membership.phase, Phase::kNoMember) << cluster_.Describe();
+
+  cluster_.Start(kA);
+  SetConnected(false);
+  cluster_.RunRound(kA);
+  SetConnected(true);
+  const Status recovered = cluster_.Recover(kA, false);
+  ASSERT_FALSE(recovered.ok());
+  EXPECT_THAT(recovered.error().message, HasSubstr("still belongs to a cluster with a quorum"));
+  cluster_.RunRound(kA);
+  EXPECT_THAT(ReportOf(kA).problem, Not(HasSubstr("recover")));
+}
+
+TEST_F(StaleList, AVoidRecoveryStaysStoppedThroughARestart) {
+  MoveTo("a,d,e");
+  WipeAndRestoreA();
+  SetConnected(false);
+  cluster_.Start(kA);
+  RunFor(Seconds(5));
+  cluster_.GrantLock(kA);
+  SetConnected(true);
+  RunFor(Seconds(5));
+
+  SetConnected(false);
+  cluster_.Start(kA);
+  RunFor(Seconds(10));
+  EXPECT_FALSE(ReportOf(kA).node_runs);
+  EXPECT_THAT(ReportOf(kA).problem, HasSubstr("has since granted tokens"));
+  RunFor(QuorumMemory::kLife);
+  EXPECT_TRUE(ReportOf(kA).node_is_ready);
+  EXPECT_EQ(cluster_.hosts()[kA].disk.overlooked_voter, "");
+}
+
+TEST_F(StaleList, AnotherRegionNeitherVoidsNorBlocksARecovery) {
+  cluster_.InstallFolder(kA, {all_[kA], {all_[kA], all_[kB], all_[kC]}, "eu"});
+  MoveTo("a,b,c");
+  cluster_.Stop(kB);
+  cluster_.Stop(kC);
+  WipeAndRestoreA();
+  cluster_.Start(kA);
+  FoundOtherCluster({kC, kD, kE}, "us");
+  EXPECT_TRUE(ReportOf(kA).node_is_ready) << cluster_.Describe();
+  EXPECT_NE(ClusterOf(kA), ClusterOf(kC));
+  EXPECT_TRUE(cluster_.Recover(kA, false).ok());
+}
+
+TEST_F(StaleList, AnInheritedMachineObjectsOnlyIfItIsRelated) {
+  MoveTo("a,b,c");
+  cluster_.Stop(kB);
+  cluster_.Stop(kC);
+  WipeAndRestoreA();
+  ModelDisk disk = cluster_.hosts()[kA].disk;
+  disk.membership->machines = {all_[kA]};
+  cluster_.ReplaceDisk(kA, disk);
+  cluster_.InstallFolder(kA, {all_[kA], {all_[kA]}});
+  FoundOtherCluster({kC, kD, kE}, "");
+  ASSERT_TRUE(cluster_.Recover(kA, false).ok());
+  EXPECT_EQ(FormatMachines(cluster_.hosts()[kA].disk.membership->asked), "a,b");
+
+  cluster_.ReplaceDisk(kA, disk);
+  const View view = cluster_.GetRecord(all_[kC])->view;
+  const Machines machines = {all_[kC], all_[kD], all_[kA]};
+  ASSERT_TRUE(cluster_.StoreMachines(all_[kC], machines, view.machines_revision).ok());
+  RunFor(Seconds(3));
+  EXPECT_FALSE(cluster_.Recover(kA, false).ok());
+}
+
+TEST_F(StaleList, AJoinerOfRelease040DoesNotEndTheProtection) {
+  MoveTo("a,d,e");
+  WipeAndRestoreA();
+  cluster_.set_can_talk(
+      [](const Machine& from, const Machine& to) { return (from.name < "d") == (to.name < "d"); });
+  cluster_.Wipe(kB);
+  cluster_.Start(kA);
+  cluster_.Start(kB);
+  RunFor(Seconds(20));
+  ASSERT_EQ(ReportOf(kB).membership.phase, Phase::kVoter);
+  ModelDisk disk = cluster_.hosts()[kB].disk;
+  const Machines asked = std::exchange(disk.membership->asked, {});
+  cluster_.ReplaceDisk(kB, disk);
+  cluster_.RunRound(kB);
+  EXPECT_EQ(cluster_.hosts()[kB].disk.membership->asked, asked);
+
+  // The report of b still lacks the list, as it always does at release 0.4.0.
+  ASSERT_TRUE(ReportOf(kB).membership.asked.empty());
+  const Observation seen = SurveyMachines({all_[kB], all_[kD]}, [this](const Machines& machines) {
+    return cluster_.RequestReports(machines);
+  });
+  EXPECT_EQ(seen.NewestCluster()->membership.cluster.etcd_id, founded_);
+}
+
+TEST(SetAside, OfAVoidRecoveryNamesTheChangesThatAreLost) {
+  const ClusterId founded{1, 0, 0};
+  const ClusterId recovered{2, 1, 1};
+  EXPECT_THAT(ExplainSetAside(recovered, founded), HasSubstr("identities and namespaces"));
+  EXPECT_THAT(ExplainSetAside(founded, recovered), HasSubstr("recovered on another machine"));
 }
 
 TEST_F(StaleList, AnAskedVoterStaysThroughARestartOfItsQuorum) {

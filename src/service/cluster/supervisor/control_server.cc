@@ -253,18 +253,20 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
                           "this cluster follows cluster.nodes, so change that setting, or "
                           "cluster.replicas of the Helm chart"));
     }
-    if (const Status held = CheckHolder(request->holder()); !held.ok()) {
-      return ToGrpc(held);
+    const Result<EtcdAdmin::Fence> fence = OwnMember().CheckHolder(request->holder());
+    if (!fence.ok()) {
+      return ToGrpc(fence.error());
     }
     const Result<Machines> machines = ParseMachines(request->machines(), "machines");
-    return ToGrpc(machines.ok() ? OwnMember().StoreMachines(*machines, request->revision())
+    return ToGrpc(machines.ok() ? OwnMember().StoreMachines(*machines, request->revision(), *fence)
                                 : machines.error());
   }
 
   grpc::Status RemoveMember(ServerContext* /*context*/, const wire::RemoveMemberRequest* request,
                             wire::Empty* /*response*/) override {
-    if (const Status held = CheckHolder(request->holder()); !held.ok()) {
-      return ToGrpc(held);
+    // etcd has no conditional removal, so a takeover just after this check does not stop it.
+    if (const auto fence = OwnMember().CheckHolder(request->holder()); !fence.ok()) {
+      return ToGrpc(fence.error());
     }
     log::Info("removing a member at the request of an administrator member={:x}",
               request->member_id());
@@ -323,10 +325,8 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
     if (!IsAdministrator(*context)) {
       return NotAdministrator();
     }
-    if (const Status held = CheckHolder(request->holder()); !held.ok()) {
-      return ToGrpc(held);
-    }
-    return ToGrpc(ReplaceFiles({request->files().begin(), request->files().end()}));
+    return ToGrpc(
+        ReplaceFiles({request->files().begin(), request->files().end()}, request->holder()));
   }
 
   grpc::Status ReplaceAdminToken(ServerContext* context, const wire::AdminToken* request,
@@ -344,19 +344,11 @@ class GrpcControlServer final : public ControlServer, public wire::Supervisor::S
   }
 
  private:
-  // A command that was paused must not continue a change that another one has taken over.
-  Status CheckHolder(const std::string& holder) {
-    if (holder.empty()) {
-      return {};
-    }
-    HF_ASSIGN_OR_RETURN(const StoredRecord record, OwnMember().ReadRecord());
-    return record.holder == holder ? Status()
-                                   : BusyError("another command has taken over the change");
-  }
-
-  Status ReplaceFiles(const CredentialTexts& files) {
+  Status ReplaceFiles(const CredentialTexts& files, const std::string& holder) {
     const server::Config& config = setup_.config;
     const std::lock_guard lock(install_mutex_);
+    // With the check under the lock, a former holder cannot overwrite the files of its successor.
+    HF_RETURN_IF_ERROR(OwnMember().CheckHolder(holder));
     const auto after = [&](const char* name, const std::string& path) {
       return files.contains(name) ? files.at(name) : ReadOrEmpty(path);
     };

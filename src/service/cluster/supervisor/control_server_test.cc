@@ -15,6 +15,7 @@
 #include "common/tls/certificates.h"
 #include "service/cluster/supervisor/control_client.h"
 #include "service/cluster/supervisor/data_directory.h"
+#include "service/cluster/supervisor/etcd_admin.h"
 #include "service/cluster/supervisor/invitation.h"
 #include "service/cluster/supervisor/reconciler.h"
 
@@ -198,6 +199,17 @@ TEST_F(ControlCalls, TheRecordFencesAFormerHolder) {
   EXPECT_EQ(record.holder, "second");
   EXPECT_EQ(record.text, "taken over");
   EXPECT_THAT(record.view.machines, ElementsAre(self_));
+
+  // Between the check and the transaction, a renewal is harmless, but a takeover is not.
+  EtcdAdmin member(channels_.front(), self_.Address(Port::kEtcdClients));
+  const EtcdAdmin::Fence fence = member.CheckHolder("second").value();
+  const auto store_after = [&](const std::string& holder) {
+    const StoredRecord before = client.GetRecord(self_).value();
+    EXPECT_TRUE(client.StoreRecord(self_, holder, "", before.revision).ok());
+    return member.StoreMachines({self_}, before.view.machines_revision, fence);
+  };
+  EXPECT_TRUE(store_after("second").ok());
+  EXPECT_FALSE(store_after("third").ok());
 }
 
 }  // namespace

@@ -9,7 +9,7 @@
 #include <fmt/core.h>
 #include <sys/file.h>
 
-#include "common/auth/token_memory.h"
+#include "common/base/check.h"
 #include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/status_macros.h"
@@ -23,6 +23,7 @@ namespace {
 
 constexpr std::array kLockNames = {"supervisor.lock", "pause.lock", "data.lock"};
 constexpr const char* kMembershipName = "cluster.json";
+constexpr const char* kOverlookedName = "overlooked-voter";
 constexpr const char* kRecoveredName = "recovered";
 constexpr const char* kAsidePrefix = "before-recovery-";
 constexpr const char* kReplacedName = "before-replace";
@@ -131,6 +132,38 @@ Status DataDirectory::RevokeFileTokens(const std::vector<auth::TokenHash>& token
   return StoreFile(path, memory.Format());
 }
 
+Status DataDirectory::InheritTokenMemory(const std::vector<auth::TokenMemory>& peers) const {
+  HF_CHECK(!peers.empty(), "there is a memory to inherit");
+  auth::TokenMemory merged = std::ranges::max(
+      peers, {}, [](const auth::TokenMemory& peer) { return peer.Format().size(); });
+  for (const auth::TokenMemory& peer : peers) {
+    merged.Revoke(peer.ListRevoked());
+  }
+  const Path path = path_ / auth::TokenMemory::kFileName;
+  if (const Result<auth::TokenMemory> own = auth::TokenMemory::Parse(ReadOrEmpty(path)); own.ok()) {
+    merged.Revoke(own->ListRevoked());
+  }
+  return WritePrivateFile(path, merged.Format());
+}
+
+std::string DataDirectory::ReadOverlookedVoter() const {
+  const Path path = path_ / kOverlookedName;
+  if (!Exists(path)) {
+    return {};
+  }
+  // The name is only for a message, so a damaged file still counts.
+  const std::string name = ReadOrEmpty(path);
+  return name.empty() ? "another machine" : name;
+}
+
+Status DataDirectory::StoreOverlookedVoter(const std::string& name) const {
+  const Path path = path_ / kOverlookedName;
+  if (!name.empty()) {
+    return StoreFile(path, name);
+  }
+  return Exists(path) ? RemoveFile(path) : Status();
+}
+
 Status DataDirectory::RemovePartialDatabases() const {
   const Path folder = member_path() / "member/snap";
   HF_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(folder));
@@ -162,6 +195,7 @@ Status DataDirectory::CopyNodeData(const Path& target) const {
 
 Status DataDirectory::SetAside(std::uint64_t generation) const {
   HF_RETURN_IF_ERROR(MoveData(path_, path_ / fmt::format("{}{:016}", kAsidePrefix, generation)));
+  HF_RETURN_IF_ERROR(StoreOverlookedVoter({}));
   HF_ASSIGN_OR_RETURN(std::vector<std::string> names, NamesIn(path_));
   std::erase_if(names, [](const std::string& name) { return !name.starts_with(kAsidePrefix); });
   for (std::size_t i = 0; i + kAsideFoldersKept < names.size(); ++i) {

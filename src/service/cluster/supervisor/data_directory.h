@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/auth/token_memory.h"
 #include "common/base/access.h"
 #include "common/base/file_descriptor.h"
 #include "holdfast/result.h"
@@ -54,6 +55,12 @@ class DataDirectory {
   std::uint64_t ReadLastToken() const;
   // Adds these to the revoked tokens in the node's file `tokens`. The node must not be running.
   Status RevokeFileTokens(const std::vector<auth::TokenHash>& tokens) const;
+  // Replaces that file with the longest of these memories, and adds the revoked tokens of the
+  // others and of the file itself. The node must not be running.
+  Status InheritTokenMemory(const std::vector<auth::TokenMemory>& peers) const;
+  // These keep LocalFacts::overlooked_voter. It ends with SetAside and with a recovery.
+  std::string ReadOverlookedVoter() const;
+  Status StoreOverlookedVoter(const std::string& name) const;
   // Deletes what etcd was receiving from its leader when it was killed, which it never does itself.
   Status RemovePartialDatabases() const;
   // Copies the node's files, without etcd's, into the folder `target`.

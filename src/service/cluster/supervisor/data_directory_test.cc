@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/auth/token_hash.h"
 #include "common/process/local_server.h"
 
 namespace holdfast::cluster {
@@ -50,6 +51,35 @@ TEST(DataDirectory, RevocationsAndRenewalsOutlastARepairAndARecovery) {
   for (const char* name : {"tokens", "newest-node.pem"}) {
     EXPECT_EQ(ReadOrEmpty(data.path() / name), name);
   }
+}
+
+TEST(DataDirectory, AnOverlookedVoterEndsWithASetAsideOrARecovery) {
+  const auto scratch = bench::ScratchDirectory::Create(testing::TempDir());
+  const DataDirectory data(scratch.value().path());
+  ASSERT_TRUE(data.StoreOverlookedVoter("d").ok());
+  EXPECT_EQ(data.ReadOverlookedVoter(), "d");
+  ASSERT_TRUE(data.SetAside(1).ok());
+  EXPECT_EQ(data.ReadOverlookedVoter(), "");
+
+  ASSERT_TRUE(data.StoreOverlookedVoter("d").ok());
+  const DataDirectory prepared(data.staging_path() / "new");
+  ASSERT_TRUE(prepared.WriteMembership({"a", Phase::kVoter, {1, 2, 1}, 1, {{"a", "a"}}}).ok());
+  ASSERT_TRUE(data.CommitRecovery(prepared).ok());
+  EXPECT_EQ(data.ReadOverlookedVoter(), "");
+}
+
+TEST(DataDirectory, TheRevocationsOfAPermitAreMergedWithThoseOfThePeers) {
+  const auto scratch = bench::ScratchDirectory::Create(testing::TempDir());
+  const DataDirectory data(scratch.value().path());
+  const auto line = [](const char* token) { return auth::LineOfHash(auth::HashOfToken(token)); };
+  const std::string longest = "revoked " + line("old") + "\nvalid " + line("new") + " admin\n";
+  const std::string shorter = "revoked " + line("other") + "\n";
+  ASSERT_TRUE(data.RevokeFileTokens({auth::HashOfToken("permit")}).ok());
+  ASSERT_TRUE(data.InheritTokenMemory({auth::TokenMemory::Parse(shorter).value(),
+                                       auth::TokenMemory::Parse(longest).value()})
+                  .ok());
+  EXPECT_EQ(ReadOrEmpty(data.path() / "tokens"),
+            "revoked " + line("permit") + "\n" + shorter + longest);
 }
 
 }  // namespace

@@ -104,6 +104,20 @@ Result<View> EtcdAdmin::ReadView(const std::string& prefix) {
   return view;
 }
 
+Result<EtcdAdmin::Fence> EtcdAdmin::CheckHolder(const std::string& holder) {
+  if (holder.empty()) {
+    return Fence();
+  }
+  store::Txn txn;
+  txn.then = {store::Get{kHolderKey, {}}};
+  HF_ASSIGN_OR_RETURN(const store::TxnResult keys, Transact(txn, kReadTimeout));
+  const store::KeyValue* stored = store::FirstOf(keys, 0);
+  if (stored == nullptr || stored->value != holder) {
+    return BusyError("another command has taken over the change");
+  }
+  return Fence{{kHolderKey, store::Guard::Of::kModified, stored->mod_revision}};
+}
+
 Result<EtcdAdmin::NewLearner> EtcdAdmin::AddLearner(const Machine& machine) {
   pb::MemberAddRequest request;
   request.add_peerurls(machine.PeerUrl());
@@ -133,13 +147,20 @@ Status EtcdAdmin::MoveLeader(std::uint64_t member_id) {
 }
 
 // Every etcd.prefix begins with a slash, so no log contains these keys.
-Status EtcdAdmin::StoreMachines(const Machines& machines, std::int64_t revision) {
+Status EtcdAdmin::StoreMachines(const Machines& machines, std::int64_t revision,
+                                const Fence& fence) {
   store::Txn txn;
-  txn.guards = {{kMachinesKey, store::Guard::Of::kModified, revision}};
+  txn.guards = fence;
+  txn.guards.push_back({kMachinesKey, store::Guard::Of::kModified, revision});
   txn.then = {store::Put{kMachinesKey, FormatMachines(machines)},
               store::Put{kDuplicateKey, FormatMachines(machines)}};
   HF_ASSIGN_OR_RETURN(const store::TxnResult result, Transact(txn, kChangeTimeout));
-  return result.succeeded ? Status() : BusyError("the list of machines has just changed; retry");
+  if (result.succeeded) {
+    return {};
+  }
+  return BusyError(fence.empty() ? "the list of machines has just changed; retry"
+                                 : "the list of machines has just changed, or another command has "
+                                   "taken over the change; retry");
 }
 
 Status EtcdAdmin::DeleteNodeRecord(const std::string& prefix, const std::string& node) {
@@ -166,9 +187,14 @@ Result<StoredRecord> EtcdAdmin::ReadRecord() {
 
 Status EtcdAdmin::StoreRecord(const std::string& holder, const std::string& text,
                               std::int64_t revision) {
+  HF_ASSIGN_OR_RETURN(const StoredRecord stored, ReadRecord());
   store::Txn txn;
   txn.guards = {{kRecordKey, store::Guard::Of::kModified, revision}};
-  txn.then = {store::Put{kRecordKey, text}, store::Put{kHolderKey, holder}};
+  txn.then = {store::Put{kRecordKey, text}};
+  // A renewal leaves the holder's key alone, so that it does not break the holder's own fence.
+  if (stored.revision != revision || stored.holder != holder) {
+    txn.then.emplace_back(store::Put{kHolderKey, holder});
+  }
   HF_ASSIGN_OR_RETURN(const store::TxnResult result, Transact(txn, kChangeTimeout));
   return result.succeeded ? Status()
                           : BusyError("another command has just changed the record; retry");

@@ -23,6 +23,12 @@ class EtcdAdmin {
   // `prefix` is the setting etcd.prefix.
   Result<View> ReadView(const std::string& prefix);
 
+  // The conditions under which a transaction still acts for the holder that was checked.
+  using Fence = std::vector<journal::etcd::Guard>;
+  // Fails unless `holder` is empty or holds the stored record. A command that was paused must not
+  // continue a change that another one has taken over.
+  Result<Fence> CheckHolder(const std::string& holder);
+
   struct NewLearner {
     std::uint64_t id = 0;
     std::vector<Member> members;
@@ -33,8 +39,9 @@ class EtcdAdmin {
   // The member at the address must be the leader.
   Status MoveLeader(std::uint64_t member_id);
 
-  // Fails unless the stored list still has this revision, which is 0 if there is none.
-  Status StoreMachines(const Machines& machines, std::int64_t revision);
+  // Fails unless the stored list still has this revision, which is 0 if there is none. `fence` is
+  // a result of CheckHolder, and makes the call fail if the holder has changed since.
+  Status StoreMachines(const Machines& machines, std::int64_t revision, const Fence& fence = {});
   Status DeleteNodeRecord(const std::string& prefix, const std::string& node);
 
   // The view of the result is empty.

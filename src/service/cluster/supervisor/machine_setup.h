@@ -24,6 +24,8 @@ struct MachineSetup {
   std::string config_path = {};  // It is set only in a supervisor.
 
   const Machine& self() const { return etcd.self; }
+  // Returns the region that this machine reports, and that it expects in the reports of others.
+  std::string region() const { return config.global_follow_voters ? config.global_region : ""; }
   tls::TlsFiles node_files() const { return {config.node_cert, config.node_key, config.node_ca}; }
 };
 

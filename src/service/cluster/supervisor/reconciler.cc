@@ -118,7 +118,7 @@ Report InitialReport(const MachineSetup& setup) {
   report.instance = instance;
   report.version = fmt::format("{} ({})", HOLDFAST_VERSION, BuildCommit());
   report.configured = setup.configured;
-  report.region = setup.config.global_follow_voters ? setup.config.global_region : "";
+  report.region = setup.region();
   return report;
 }
 
@@ -170,6 +170,7 @@ bool Reconciler::RunRound() {
   }
   shared_.SetInvitations(ChooseInvitations(local->membership.cluster, seen));
   quorums_.Update(seen, BootNow(), *local);
+  const Status remembered = directory_.StoreOverlookedVoter(local->overlooked_voter);
   StartupPlan plan = PlanStartup(*local, seen);
   is_clone_ = plan.is_clone;
   if (const Status inherited = plan.run_node ? InheritRevocations(*local, seen) : Status();
@@ -202,9 +203,10 @@ bool Reconciler::RunRound() {
     return damage.empty() ? "" : damage + "; to repair damaged data, " + remedy;
   };
   std::string problem = plan.problem;
-  for (const std::string& failure : {join_failure_, with_remedy(local->damage),
-                                     with_remedy(DescribeFailure("etcd", member_.state())),
-                                     done.ok() ? "" : done.error().message}) {
+  for (const std::string& failure :
+       {remembered.ok() ? "" : remembered.error().message, join_failure_,
+        with_remedy(local->damage), with_remedy(DescribeFailure("etcd", member_.state())),
+        done.ok() ? "" : done.error().message}) {
     problem = failure.empty() ? problem : failure;
   }
   SetProblem(std::move(problem), seen);
@@ -246,6 +248,7 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
   local.damage = read.ok() ? DescribeNodeDamage(contents, node_.state()) : read.error().message;
   local.node_runs = node_.is_wanted();
   local.last_token = directory_.ReadLastToken();
+  local.overlooked_voter = directory_.ReadOverlookedVoter();
   if (setup_.config.cluster_follow_nodes) {
     HF_ASSIGN_OR_RETURN(volume_, directory_.KeepVolumeId(IsEmpty(local)));
   }
@@ -255,9 +258,11 @@ Result<LocalFacts> Reconciler::ReadLocalFacts() {
 Observation Reconciler::Observe(LocalFacts& local) {
   const Membership& own = local.membership;
   ControlClient client(channels_, local.self);
-  const KnownMachines known{local.self, own, configured_, shared_.report(BootNow()).callers,
-                            own_member_serves_};
-  Observation seen = client.Survey(ChooseMachinesToAsk(known, client.CreateRequester()));
+  const KnownMachines known{local.self,         own,
+                            configured_,        shared_.report(BootNow()).callers,
+                            own_member_serves_, setup_.region()};
+  const ReportRequester request = client.CreateRequester();
+  Observation seen = SurveyMachines(ChooseMachinesToAsk(known, request), request, known.region);
   if (member_.state().is_running) {
     if (const Result<MemberStatus> status = MemberAt(local.self).ReadStatus(); status.ok()) {
       local.member = *status;
@@ -349,14 +354,10 @@ Status Reconciler::TakeStep(const StartupPlan& plan, const Observation& seen) {
 }
 
 Status Reconciler::SetAside(const Membership& record) {
-  const std::uint64_t own = stored_.has_value() ? stored_->cluster.generation : 0;
-  if (record.cluster.generation > own) {
-    log::Warning("the cluster was recovered on another machine, so the data here is set aside");
-  } else {
-    log::Warning("the recovery did not know of a quorum, so the recovered data is set aside");
-  }
+  const ClusterId own = stored_.has_value() ? stored_->cluster : ClusterId();
+  log::Warning("{}", ExplainSetAside(own, record.cluster));
   // The folder must be newer than the one with the data from before this machine's own recovery.
-  HF_RETURN_IF_ERROR(directory_.SetAside(std::max(record.cluster.generation, own + 1)));
+  HF_RETURN_IF_ERROR(directory_.SetAside(std::max(record.cluster.generation, own.generation + 1)));
   return Record(directory_, record);
 }
 
@@ -378,31 +379,33 @@ Status Reconciler::AddLearner(Membership record, const Observation& seen) {
 }
 
 // A new or wiped machine may have an old folder, so its node begins with the longest memory of
-// deleted tokens that a peer has. So does a node whose own memory is damaged.
+// deleted tokens that a peer has. So does a node whose own memory is damaged. A file that
+// exists already may be only from an unused permit, so it is no reason to skip this.
 Status Reconciler::InheritRevocations(const LocalFacts& local, const Observation& seen) {
   const Path path = Path(setup_.config.data_dir) / auth::TokenMemory::kFileName;
-  const bool is_new = !local.node_runs && !local.has_node_data && !Exists(path);
+  const bool is_new = !local.node_runs && !local.has_node_data;
   const bool is_damaged = !node_.state().is_ready && IsDamagedTokenMemory(path);
   if (!is_new && !is_damaged) {
     return {};
   }
-  std::string longest;
+  std::vector<auth::TokenMemory> peers;
   Status failure;
   for (const Contact& contact : seen.contacts) {
-    if (!contact.report.has_value() || contact.report->is_empty) {
+    if (!contact.report.has_value() || contact.report->is_empty || contact.machine == local.self) {
       continue;
     }
     const Result<std::string> text = ControlClient(channels_).GetTokenMemory(contact.machine);
     if (!text.ok()) {
       failure = text.error();
-    } else if (text->size() > longest.size() && auth::TokenMemory::Parse(*text).ok()) {
-      longest = *text;
+    } else if (Result<auth::TokenMemory> memory = auth::TokenMemory::Parse(*text);
+               memory.ok() && !text->empty()) {
+      peers.push_back(std::move(*memory));
     }
   }
-  if (longest.empty()) {
+  if (peers.empty()) {
     return failure;
   }
-  HF_RETURN_IF_ERROR(WritePrivateFile(path, longest));
+  HF_RETURN_IF_ERROR(directory_.InheritTokenMemory(peers));
   if (is_damaged) {
     log::Warning("replaced a damaged file with another machine's copy file={}", path.string());
   }

@@ -284,6 +284,7 @@ Result<ClusterRecoveryReport> RecoverMachine(server::Config config,
       .self = setup.self(),
       .membership = stored.value_or(Membership{config.node_name, {}, {}, 0, setup.configured}),
       .configured = setup.configured,
+      .region = setup.region(),
       .migrates = migrates,
       .restores = options.source != nullptr && !migrates,
       .has_data = contents.has_member_data || contents.has_node_data};

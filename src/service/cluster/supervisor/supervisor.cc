@@ -132,8 +132,8 @@ class StopRequest {
     if (!delay_.has_value() || delay_->HasEnded(BootNow())) {
       return delay_.has_value();
     }
-    const Observation seen =
-        ControlClient(channels_).Survey(shared_.report(BootNow()).membership.machines);
+    const Observation seen = ControlClient(channels_).Survey(
+        shared_.report(BootNow()).membership.machines, Seconds(1), setup_.region());
     const StopDelay::Step step = delay_->Plan(seen, BootNow());
     shared_.SetStopping(delay_->stopping());
     if (!step.reason.empty() && std::exchange(logged_, step.reason) != step.reason) {

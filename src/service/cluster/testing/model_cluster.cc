@@ -129,6 +129,7 @@ Status ModelCluster::Recover(HostId id, bool restores) {
   const RecoveryRequest recovery{.self = host.folder.self,
                                  .membership = MembershipOf(host),
                                  .configured = host.folder.configured,
+                                 .region = host.folder.region,
                                  .restores = restores,
                                  .has_data = host.disk.member_id != 0 || host.disk.has_node_data};
   const Observation seen = SurveyBeforeRecovery(recovery, [&](const Machines& machines) {
@@ -367,6 +368,7 @@ LocalFacts ModelCluster::ReadLocalFacts(const ModelHost& host) {
   local.has_node_data = host.disk.has_node_data;
   local.last_token = host.disk.last_token;
   local.node_runs = host.supervisor.node_runs;
+  local.overlooked_voter = host.disk.overlooked_voter;
   local.was_clone = host.supervisor.is_clone;
   local.damage = host.disk.is_damaged ? "damaged" : "";
   if (const ModelEtcd* etcd = FindEtcd(host); etcd != nullptr) {
@@ -385,9 +387,13 @@ Observation ModelCluster::Observe(ModelHost& host, const LocalFacts& local) {
   const ReportRequester request = [&](const Machines& machines) {
     return RequestReportsFrom(host, true, machines);
   };
-  const KnownMachines known{local.self, local.membership, host.folder.configured,
-                            supervisor.callers.List(now_), supervisor.own_member_serves};
-  Observation seen = SurveyMachines(ChooseMachinesToAsk(known, request), request);
+  const KnownMachines known{local.self,
+                            local.membership,
+                            host.folder.configured,
+                            supervisor.callers.List(now_),
+                            supervisor.own_member_serves,
+                            host.folder.region};
+  Observation seen = SurveyMachines(ChooseMachinesToAsk(known, request), request, known.region);
   seen.view.reset();
   supervisor.own_member_serves = false;
   for (const Machine& source : ChooseViewSources(local, seen)) {
@@ -409,6 +415,7 @@ void ModelCluster::RunRound(HostId id) {
   LocalFacts local = ReadLocalFacts(host);
   const Observation seen = Observe(host, local);
   supervisor.quorums.Update(seen, now_, local);
+  host.disk.overlooked_voter = local.overlooked_voter;
   const StartupPlan plan = PlanStartup(local, seen);
   CheckPlan(host, local, seen, plan);
   supervisor.report = CreateReport(host, local, seen, plan);

@@ -32,6 +32,7 @@ struct ModelDisk {
   std::uint64_t snapshot = 0;  // The index of the node's snapshot.
   std::uint64_t last_token = 0;
   bool is_damaged = false;  // The node cannot start.
+  std::string overlooked_voter = {};
 };
 
 // Everything that ends with the supervisor's process.
