@@ -57,7 +57,9 @@ Status AddRegionPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) 
     plan.AddRecord(global, record, "that the name " + name_ + " is used again");
   }
   plan.AddOnce({name_, WriteRegionFolders{machines_}});
-  if (known == nullptr || !(known->is_found() || HasRun(facts, *known))) {
+  // A removed region that still runs has missed changes to identities too.
+  const bool is_unlisted = facts.region_list.ok() && !facts.tier_regions.contains(name_);
+  if (is_unlisted || known == nullptr || !(known->is_found() || HasRun(facts, *known))) {
     PlanMarkingAsNew(facts, name_, machines_, plan);
   }
   ListChange voters{sites.VotersWith(region), {}};

@@ -277,7 +277,10 @@ void Simulation::Advance(Administrator& administrator) {
       CheckTurns(*administrator.command, step);
     } else if (const auto* request = std::get_if<AskToInstall>(&step.action)) {
       for (const Machine& machine : request->machines) {
-        InstallLater(administrator.workstation.machine_folders().at(machine.name));
+        // A repair writes no folder while the CAs are being replaced.
+        const auto& folders = administrator.workstation.machine_folders();
+        InstallLater(folders.contains(machine.name) ? folders.at(machine.name)
+                                                    : ModelWorkstation::Roles());
       }
     }
   }
@@ -313,6 +316,12 @@ void Simulation::Conclude(Administrator& administrator, Status outcome) {
     world_.Count("refusal of a second command");
   }
   if (open == open_.end()) {
+    return;
+  }
+  // The operator follows the advice for a copy of the folder from the middle of a replacement.
+  if (!outcome.ok() && outcome.error().message.contains("from the middle") &&
+      !std::ranges::contains(open_, Task::Kind::kReplaceCa, &Task::kind)) {
+    Open({.kind = Task::Kind::kReplaceCa, .text = "replace-ca"});
     return;
   }
   const bool is_refused = !outcome.ok() && (outcome.error().code == ErrorCode::kInvalidArgument ||

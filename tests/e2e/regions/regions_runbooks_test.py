@@ -139,7 +139,8 @@ class LostTier(Case):
 
         for host in "abc":
             world[host].stop()
-            shutil.rmtree(world[host].folder / "global/data")
+            for name in ("data", "backups"):  # A newer backup would contribute its identities.
+                shutil.rmtree(world[host].folder / "global" / name, ignore_errors=True)
         self.on_voter("b", "restore", backup)
         for host in "abc":
             world[host].start()
