@@ -1,6 +1,7 @@
 #include "admin/testing/model_world.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/core.h>
 
@@ -27,6 +28,8 @@ bool IsSettled(const cluster::ModelCluster& hosts) {
 bool CanTalk(const Trust& one, const Trust& other) {
   return one.authorities.contains(other.issuer) && other.authorities.contains(one.issuer);
 }
+
+ModelWorld::ModelWorld(std::uint32_t seed) : random_(seed) {}
 
 std::string ModelWorld::CreateId() {
   const std::string half = ToHex(Hash128(std::to_string(++last_id_)));
@@ -239,15 +242,32 @@ void ModelWorld::RunSite(const std::string& name, ModelSite& site) {
   }
 }
 
+void ModelWorld::RunLater(Duration most, std::function<void()> action) {
+  const auto thousandths = static_cast<std::int64_t>(Below(1000));
+  later_.emplace(now_ + most * thousandths / 1000, std::move(action));
+}
+
+void ModelWorld::Trace(const std::string& text) {
+  trace_ += fmt::format("{} {}\n", ToMillis(now_.time_since_epoch()) / 1000, text);
+}
+
+void ModelWorld::Note(const std::string& event, const std::string& subject) {
+  Count(event);
+  Trace(event + " " + subject);
+}
+
 void ModelWorld::Tick() {
   now_ += kTick;
+  while (!later_.empty() && later_.begin()->first <= now_) {
+    later_.extract(later_.begin()).mapped()();
+  }
   for (auto& [name, site] : sites_) {
     RunSite(name, site);
   }
 }
 
 std::string ModelWorld::Describe() const {
-  std::string text;
+  std::string text = trace_;
   for (const auto& [name, site] : sites_) {
     text += fmt::format("== {} in_tier={}\n{}", name, IsInTier(name), site.hosts.Describe());
   }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <random>
@@ -60,10 +61,11 @@ class ModelWorld {
  public:
   static constexpr Duration kTick = Millis(500);
 
-  explicit ModelWorld(std::uint32_t seed) : random_(seed) {}
+  explicit ModelWorld(std::uint32_t seed);
 
-  std::mt19937& random() { return random_; }
-  bool OneIn(std::uint32_t odds) { return random_() % odds == 0; }
+  // Returns a number from 0 to `count` - 1.
+  std::size_t Below(std::size_t count) { return random_() % count; }
+  bool OneIn(std::uint32_t odds) { return Below(odds) == 0; }
   BootTime now() const { return now_; }
   WallTime wall() const { return WallTime(now_.time_since_epoch()); }
   // Returns a text of 64 hexadecimal digits that differs for each call.
@@ -71,6 +73,9 @@ class ModelWorld {
 
   // Lets some time pass, in which each supervisor has a round.
   void Tick();
+  // Runs the action in a tick within this time.
+  void RunLater(Duration most, std::function<void()> action);
+  bool has_pending_actions() const { return !later_.empty(); }
   void set_has_faults(bool has_faults) { has_faults_ = has_faults; }
   bool has_faults() const { return has_faults_; }
 
@@ -98,10 +103,14 @@ class ModelWorld {
   client::DetailedRegionsStatus DescribeRegions(const std::string& region,
                                                 const ModelLog& log) const;
 
-  // These do nothing once a rule has been broken.
+  // Only the first rule that is broken is kept.
   void Require(bool holds, const char* rule) { findings_.Require(holds, rule); }
   void Count(const std::string& event) { ++findings_.events[event]; }
+  void Trace(const std::string& text);
+  // Counts the event, and traces it with its subject.
+  void Note(const std::string& event, const std::string& subject);
   const cluster::ModelFindings& findings() const { return findings_; }
+  // Returns the trace, and the state of all machines.
   std::string Describe() const;
 
  private:
@@ -117,7 +126,9 @@ class ModelWorld {
   std::map<std::string, ModelSite> sites_;
   region::TierSnapshot tier_;
   std::map<std::string, Machines> tier_machines_;
+  std::multimap<BootTime, std::function<void()>> later_;
   cluster::ModelFindings findings_;
+  std::string trace_;
 };
 
 // Whether each of the two accepts the other's certificate.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <utility>
 
@@ -12,14 +11,13 @@
 #include "admin/plan/certificate_planners.h"
 #include "admin/plan/identity_planners.h"
 #include "admin/plan/status.h"
+#include "admin/testing/faults.h"
 #include "admin/testing/model_command.h"
 #include "admin/testing/token_checker.h"
 #include "admin/testing/workload.h"
 
 namespace holdfast::admin {
 namespace {
-
-using cluster::ModelCluster;
 
 constexpr Duration kFaultTime = Seconds(400);
 constexpr Duration kCommandTimeout = Seconds(45);
@@ -60,28 +58,15 @@ class Simulation {
     }
     world_.set_has_faults(false);
     Finish();
-    return {world_.findings().violation, world_.findings().events, trace_ + world_.Describe()};
+    return {world_.findings().violation, world_.findings().events, world_.Describe()};
   }
 
  private:
   bool IsSound() const { return world_.findings().violation.empty(); }
-  void Trace(const std::string& text) {
-    trace_ += fmt::format("{} {}\n", ToMillis(world_.now().time_since_epoch()) / 1000, text);
-  }
-  void Note(const std::string& event, const std::string& subject) {
-    world_.Count(event);
-    Trace(event + " " + subject);
-  }
-  void Later(Duration most, std::function<void()> action) {
-    const auto delay = static_cast<std::int64_t>(world_.random()() % 1000);
-    later_.emplace(world_.now() + most * delay / 1000, std::move(action));
-  }
-
   void Tick();
   void InstallLater(const ModelWorkstation::Roles& roles);
   void Open(Task task);
 
-  // These are the administrators' part.
   void Direct(Administrator& administrator);
   void Start(Administrator& administrator, const Task& task);
   void Advance(Administrator& administrator);
@@ -89,38 +74,27 @@ class Simulation {
   void CheckTurns(const ModelCommand& command, const Step& step);
   bool IsLockedOut(const ModelWorkstation& workstation) const;
   bool ListsMember(const ModelWorkstation& workstation, const std::string& cluster) const;
-  void StopMachines(const std::string& region);
 
   void InjectFault();
-  void InjectDisaster();
-  bool MayLoseDisk(const std::string& machine) const;
-  void RestoreOnWipedMachine(const std::string& cluster, const std::string& machine);
-  void RestoreRegion(const std::string& region);
-  void LoseRegion(const std::string& region);
+  void ReplaceLostRegion(const std::string& region);
 
   void RunToEnd(Administrator& administrator, const Task& task);
   void Finish();
 
   ModelWorld world_;
   Workload workload_;
+  Faults faults_{world_, workload_};
   TokenChecker tokens_{world_};
   std::deque<Administrator> administrators_;
   std::vector<ModelWorkstation> copies_;  // Older copies of the folder.
   std::vector<Task> open_;
   std::optional<Task> next_;  // It is opened once no other change of the structure is open.
   std::uint64_t tasks_ = 0;
-  std::multimap<BootTime, std::function<void()>> later_;
-  std::set<std::string> down_;
-  bool awaits_disaster_ = false;
   // The commands that have changed each etcd, in the order of their first steps.
   std::map<std::uint64_t, std::vector<std::string>> turns_;
-  std::string trace_;
 };
 
 void Simulation::Tick() {
-  while (!later_.empty() && later_.begin()->first <= world_.now()) {
-    later_.extract(later_.begin()).mapped()();
-  }
   for (Administrator& each : administrators_) {
     if (each.command != nullptr && world_.now() >= each.paused_until) {
       Advance(each);
@@ -131,7 +105,7 @@ void Simulation::Tick() {
 }
 
 void Simulation::InstallLater(const ModelWorkstation::Roles& roles) {
-  Later(Seconds(6), [this, roles] {
+  world_.RunLater(Seconds(6), [this, roles] {
     for (const auto& [cluster, role] : roles) {
       world_.Install(cluster, role);
     }
@@ -146,20 +120,12 @@ void Simulation::Open(Task task) {
     }
   }
   if (task.kind == Task::Kind::kAddRegion) {
-    StopMachines(task.name);  // The manual asks for that before a name is used again.
+    faults_.Decommission(task.name);  // The manual asks for that before a name is used again.
   }
   if (task.kind == Task::Kind::kIdentity) {
     tokens_.OnOpened(task.number, task.identity, workload_.ListClusters());
   }
   open_.push_back(std::move(task));
-}
-
-void Simulation::StopMachines(const std::string& region) {
-  for (const cluster::ModelHost& host : world_.Touch(region).hosts.hosts()) {
-    world_.Apply(host.folder.self.name, &ModelCluster::Stop);
-    down_.erase(host.folder.self.name);
-    world_.Touch(region).hosts.Wipe(world_.FindHost(region, host.folder.self.name).value_or(0));
-  }
 }
 
 // Without regions, nothing leads from machines that have all left to the present ones.
@@ -186,10 +152,10 @@ bool Simulation::ListsMember(const ModelWorkstation& workstation,
 void Simulation::Direct(Administrator& administrator) {
   if (administrator.command != nullptr) {
     if (world_.OneIn(50)) {
-      Note("interruption", administrator.name);
+      world_.Note("interruption", administrator.name);
       administrator.command.reset();
     } else if (world_.now() >= administrator.paused_until && world_.OneIn(300)) {
-      Note("pause", administrator.name);
+      world_.Note("pause", administrator.name);
       administrator.paused_until = world_.now() + Claims::kLapseTime + Seconds(10);
     }
     return;
@@ -206,7 +172,7 @@ void Simulation::Direct(Administrator& administrator) {
   } else if (const ModelWorkstation old = workload_.Pick(copies_);
              world_.OneIn(4) && !IsLockedOut(other.workstation) &&
              old.folder().authorities == own.folder().authorities) {
-    Note("old folder", administrator.name);
+    world_.Note("old folder", administrator.name);
     own = old;
   }
   if (next_.has_value() && std::ranges::none_of(open_, &Task::ChangesStructure)) {
@@ -220,7 +186,7 @@ void Simulation::Direct(Administrator& administrator) {
     }
   } else if (const std::optional<Task> task = workload_.Choose(open_);
              task.has_value() &&
-             !(task->ChangesStructure() && (next_.has_value() || awaits_disaster_))) {
+             !(task->ChangesStructure() && (next_.has_value() || faults_.awaits_disaster()))) {
     Open(*task);
     Start(administrator, open_.back());
   }
@@ -228,11 +194,11 @@ void Simulation::Direct(Administrator& administrator) {
 
 void Simulation::Start(Administrator& administrator, const Task& task) {
   const MachinesRequest& machines = task.machines;
-  Trace(fmt::format("{} starts {} {} {} {}{}{} {} {} {}", administrator.name, task.number,
-                    task.text, task.name, FormatMachines(machines.add),
-                    fmt::join(machines.remove, ","), machines.replace,
-                    machines.with.value_or(Machine()).name, task.identity.request.name,
-                    task.identity.request.token_sha256.substr(0, 12)));
+  world_.Trace(fmt::format("{} starts {} {} {} {}{}{} {} {} {}", administrator.name, task.number,
+                           task.text, task.name, FormatMachines(machines.add),
+                           fmt::join(machines.remove, ","), machines.replace,
+                           machines.with.value_or(Machine()).name, task.identity.request.name,
+                           task.identity.request.token_sha256.substr(0, 12)));
   // The profile of a region leads to it only once a command has brought the folder up to date.
   if (task.only.has_value() && !ListsMember(administrator.workstation, *task.only)) {
     Start(administrator, {.kind = Task::Kind::kStatus, .text = "status"});
@@ -269,9 +235,9 @@ void Simulation::Advance(Administrator& administrator) {
   }
   for (const Step& step : administrator.command->Advance(running)) {
     if (!step.Is<StoreRecord>()) {
-      Trace(fmt::format("  {} {}", administrator.name, step.Identify()));
+      world_.Trace(fmt::format("  {} {}", administrator.name, step.Identify()));
     } else if (!step.notice.empty()) {
-      Note("takeover", administrator.name);
+      world_.Note("takeover", administrator.name);
     }
     if (step.Is<StoreMachines, RemoveMember, InstallCredentials>()) {
       CheckTurns(*administrator.command, step);
@@ -302,12 +268,12 @@ void Simulation::Conclude(Administrator& administrator, Status outcome) {
       planner->ending() != ReplaceCaPlanner::Ending::kFinished) {
     outcome = BusyError("it waits for the clients");
   }
-  Trace(fmt::format("{} ends {}: {}", administrator.name, task.number,
-                    outcome.ok() ? "done" : outcome.error().message));
+  world_.Trace(fmt::format("{} ends {}: {}", administrator.name, task.number,
+                           outcome.ok() ? "done" : outcome.error().message));
   if (task.kind == Task::Kind::kStatus && open_.empty() && !world_.has_faults()) {
     for (const std::string& problem :
          DescribeHealth(administrator.command->change().facts()).problems) {
-      Trace(problem);
+      world_.Trace(problem);
       world_.Require(problem.contains("half of the voters"), "all clusters become healthy");
     }
   }
@@ -326,13 +292,18 @@ void Simulation::Conclude(Administrator& administrator, Status outcome) {
   }
   const bool is_refused = !outcome.ok() && (outcome.error().code == ErrorCode::kInvalidArgument ||
                                             outcome.error().code == ErrorCode::kAlreadyExists);
-  const bool is_obsolete =
-      is_refused && (open->is_contested ? task.kind == Task::Kind::kMachines
-                                        : task.kind == Task::Kind::kFound && next_.has_value());
+  const bool is_obsolete = is_refused && open->is_contested && task.kind == Task::Kind::kMachines;
   if (outcome.ok()) {
     world_.Count(task.text);
     world_.Require(task.kind != Task::Kind::kReplaceCa || !world_.AdmitsOutsider(),
                    "new CAs lock all other machines out");
+    // A paused command would otherwise add or remove the region again, whatever has happened since.
+    for (Administrator& other : administrators_) {
+      if (other.task.number == task.number &&
+          (task.kind == Task::Kind::kAddRegion || task.kind == Task::Kind::kRemoveRegion)) {
+        other.command.reset();
+      }
+    }
     tokens_.OnFinished(task, administrator.began);
   }
   if (outcome.ok() || is_obsolete || (!outcome.ok() && IsRevokedToken(outcome.error()))) {
@@ -340,51 +311,9 @@ void Simulation::Conclude(Administrator& administrator, Status outcome) {
   }
 }
 
-// A disk is lost only while its clusters can bear that, because no command could prevent the rest.
-bool Simulation::MayLoseDisk(const std::string& machine) const {
-  return std::ranges::all_of(workload_.ListClusters(), [&](const std::string& cluster) {
-    const Machines machines = world_.ListMachines(cluster);
-    return !world_.FindHost(cluster, machine).has_value() ||
-           (machines.size() >= 3 && world_.sites().at(cluster).hosts.IsWhole());
-  });
-}
-
-// The operator believes the cluster lost. The machine's folder may list none of the others.
-void Simulation::RestoreOnWipedMachine(const std::string& cluster, const std::string& machine) {
-  world_.Apply(machine, &ModelCluster::Stop);
-  world_.Apply(machine, &ModelCluster::Wipe);
-  const std::size_t id = world_.FindHost(cluster, machine).value_or(0);
-  if (world_.Touch(cluster).hosts.Recover(id).ok()) {
-    Note("restore beside a quorum", machine);
-  }
-  world_.Apply(machine, &ModelCluster::Start);
-}
-
-void Simulation::RestoreRegion(const std::string& region) {
-  ModelCluster& hosts = world_.Touch(region).hosts;
-  const Machines machines = world_.ListMachines(region);
-  const auto id_of = [&](const Machine& each) {
-    return world_.FindHost(region, each.name).value_or(0);
-  };
-  for (const Machine& machine : machines) {
-    hosts.Stop(id_of(machine));
-  }
-  if (hosts.Recover(id_of(machines.front())).ok()) {
-    Note("restore of a region", region);
-    tokens_.OnRestored(region);
-    Open({.kind = Task::Kind::kSync, .text = "identity sync"});
-  }
-  for (const Machine& machine : machines) {
-    hosts.Start(id_of(machine));
-  }
-}
-
-// An administrator first tries to found the region again, and then removes and adds it.
-void Simulation::LoseRegion(const std::string& region) {
-  Note("loss of a region", region);
-  for (const Machine& machine : world_.ListMachines(region)) {
-    world_.Touch(region).hosts.Wipe(world_.FindHost(region, machine.name).value_or(0));
-  }
+// An administrator first tries to found the region again with the oldest copy of the folder, and
+// then removes and adds it.
+void Simulation::ReplaceLostRegion(const std::string& region) {
   Open({.kind = Task::Kind::kRemoveRegion, .text = "region remove", .name = region});
   next_ = workload_.CreateRegion(region);
   Administrator& administrator = administrators_.front();
@@ -395,71 +324,22 @@ void Simulation::LoseRegion(const std::string& region) {
   }
 }
 
-// It waits until nothing else is wrong, because the operator could not know what to do otherwise.
-void Simulation::InjectDisaster() {
+void Simulation::InjectFault() {
+  if (std::ranges::contains(open_, Task::Kind::kFound, &Task::kind)) {
+    return;
+  }
   const auto changes_structure = [](const Administrator& each) {
     return each.command != nullptr && each.task.ChangesStructure();
   };
-  const auto is_whole = [this](const auto& name) {
-    return world_.sites().at(name).hosts.IsWhole();
-  };
-  if (!down_.empty() || next_.has_value() || std::ranges::any_of(open_, &Task::ChangesStructure) ||
-      std::ranges::any_of(administrators_, changes_structure) || !tokens_.AreAllCurrent() ||
-      !std::ranges::all_of(workload_.ListClusters(), is_whole)) {
-    return;
-  }
-  awaits_disaster_ = false;
-  const std::string region = workload_.Pick(workload_.ListRegions());
-  const std::size_t hosts = world_.sites().at(region).hosts.hosts().size();
-  // The oldest machine has the most outdated list. All others that have left are switched off.
-  const Machines listed = world_.ListMachines(region);
-  std::string oldest;
-  for (std::size_t id = hosts; id-- > 0;) {
-    const Machine machine = world_.sites().at(region).hosts.hosts()[id].folder.self;
-    if (IsListed(listed, machine)) {
-      oldest = machine.name;
-    } else {
-      world_.Touch(region).hosts.Stop(id);
-    }
-  }
-  if (MayLoseDisk(oldest) && (region.empty() || world_.OneIn(2))) {
-    RestoreOnWipedMachine(region, oldest);
-  } else if (!region.empty() && (region == "eu" || world_.OneIn(2))) {
-    RestoreRegion(region);
-  } else if (!region.empty()) {
-    LoseRegion(region);
-  }
-}
-
-void Simulation::InjectFault() {
-  if (awaits_disaster_) {
-    InjectDisaster();
-  }
-  if (!world_.OneIn(25) || std::ranges::contains(open_, Task::Kind::kFound, &Task::kind)) {
-    return;
-  }
-  const std::string cluster = workload_.Pick(workload_.ListClusters());
-  const Machines machines = world_.ListMachines(cluster);
-  if (machines.empty()) {
-    return;
-  }
-  const std::string machine = workload_.Pick(machines).name;
-  const auto choice = world_.random()() % 10;
-  if (choice < 3 && down_.empty() && MayLoseDisk(machine)) {
-    Note("wipe", machine);
-    world_.Apply(machine, &ModelCluster::Wipe);
-  } else if (choice == 3) {
-    awaits_disaster_ = true;
-  } else if (ModelLog* log = world_.FindNewestLog(cluster); choice < 7 && log != nullptr) {
-    world_.Touch(cluster).backup = log->identities;
-  } else if (down_.insert(machine).second) {
-    Note("crash", machine);
-    world_.Apply(machine, &ModelCluster::Stop);
-    Later(Seconds(15), [this, machine] {
-      if (down_.erase(machine) > 0) {
-        world_.Apply(machine, &ModelCluster::Start);
-      }
-    });
+  const std::optional<Disaster> disaster =
+      faults_.Inject(!next_.has_value() && tokens_.AreAllCurrent() &&
+                     std::ranges::none_of(open_, &Task::ChangesStructure) &&
+                     std::ranges::none_of(administrators_, changes_structure));
+  if (disaster.has_value() && disaster->kind == Disaster::Kind::kRegionLost) {
+    ReplaceLostRegion(disaster->region);
+  } else if (disaster.has_value()) {
+    tokens_.OnRestored(disaster->region);
+    Open({.kind = Task::Kind::kSync, .text = "identity sync"});
   }
 }
 
@@ -476,7 +356,7 @@ void Simulation::Finish() {
   for (Administrator& each : administrators_) {
     each.command.reset();
   }
-  while (!later_.empty()) {
+  while (world_.has_pending_actions()) {
     Tick();
   }
   for (int i = 0; (!open_.empty() || next_.has_value()) && i < kRepetitionsMax && IsSound(); ++i) {

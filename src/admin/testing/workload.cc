@@ -62,7 +62,7 @@ std::optional<Task> Workload::ChooseMachines() {
   }
   const std::string chosen = Pick(machines).name;
   const std::string site = chosen.substr(0, chosen.find_first_of("0123456789"));
-  const auto choice = world_.random()() % 6;
+  const auto choice = world_.Below(6);
   if (choice == 0 && machines.size() < 5 && task.name != kGlobalName) {
     task.text = "add";
     task.only = task.name;
@@ -114,7 +114,7 @@ std::optional<Task> Workload::ChooseIdentity(const std::vector<Task>& open) {
   }
   const IdentityList list = log->identities.List({.identities = true}).list;
   const bool exists = list.contains(request.name) && !list.at(request.name).removed;
-  const auto choice = world_.random()() % 4;
+  const auto choice = world_.Below(4);
   if (!exists || choice == 0) {
     task.text = exists ? "identity rotate" : "identity add";
     task.identity.call = exists ? IdentityCall::kAddToken : IdentityCall::kAdd;
@@ -142,7 +142,7 @@ std::optional<Task> Workload::Choose(const std::vector<Task>& open) {
   const auto is_open = [&](Task::Kind kind) {
     return std::ranges::contains(open, kind, &Task::kind);
   };
-  const auto choice = world_.random()() % 20;
+  const auto choice = world_.Below(20);
   if (is_open(Task::Kind::kFound)) {
     return std::nullopt;
   }
@@ -151,6 +151,11 @@ std::optional<Task> Workload::Choose(const std::vector<Task>& open) {
   }
   if (choice == 8 && has_regions_ && !is_open(Task::Kind::kSync)) {
     return Task{.kind = Task::Kind::kSync, .text = "identity sync"};
+  }
+  // A replacement of the CAs waits long for the clients, and machines change meanwhile.
+  if (is_open(Task::Kind::kReplaceCa) &&
+      std::ranges::count_if(open, &Task::ChangesStructure) == 1) {
+    return ChooseMachines();
   }
   // An administrator usually knows of an unfinished change, and repeats it first.
   if (std::ranges::any_of(open, &Task::ChangesStructure) &&

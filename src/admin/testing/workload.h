@@ -58,7 +58,7 @@ class Workload {
 
   template <typename T>
   T Pick(const std::vector<T>& items) {
-    return items.at(world_.random()() % items.size());
+    return items.at(world_.Below(items.size()));
   }
 
  private:
