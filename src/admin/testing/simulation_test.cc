@@ -15,20 +15,15 @@ namespace {
 constexpr std::uint32_t kSeeds = 100;
 
 TEST(Administrators, KeepTheirRulesUnderFaults) {
-  const std::uint32_t first =
-      getenv("FIRST") ? static_cast<unsigned>(atoi(getenv("FIRST"))) : 1;  // TMP
-  const std::uint32_t seeds = getenv("COUNT") ? static_cast<unsigned>(atoi(getenv("COUNT")))
-                                              : testing_support::Scaled(kSeeds, 4U);  // TMP
+  const std::uint32_t seeds = testing_support::Scaled(kSeeds, 4U);
   std::map<std::string, int> events;
-  for (std::uint32_t seed = first; seed < first + seeds; ++seed) {
+  for (std::uint32_t seed = 1; seed <= seeds; ++seed) {
     const SimulationResult result = SimulateAdministrators(seed);
     EXPECT_EQ(result.violation, "") << "seed " << seed << "\n" << result.trace;
     for (const auto& [event, count] : result.events) {
       events[event] += count;
     }
   }
-  for (const auto& [event, n] : events)
-    printf("%s=%d; ", event.c_str(), n);  // TMP
   for (const char* event : {"found",
                             "add",
                             "remove",
@@ -74,8 +69,6 @@ TEST(Administrators, EachPlantedBugBreaksItsRule) {
     while (seed <= kSeeds && SimulateAdministrators(seed).violation != rule) {
       ++seed;
     }
-    printf("%s %u\n", rule.c_str(), seed);
-    fflush(stdout);  // TMP
     EXPECT_LE(seed, kSeeds) << rule;
   }
 }
