@@ -290,7 +290,8 @@ class Running(Case):
 
     def test_root_replaces_a_lost_workstation(self):
         """These are the steps of docs/operating/cluster.md."""
-        cluster = self.cluster(options=(*BILLING, "--alias", "locks.example", "--zone", "b.example=west", "--days", "90"))
+        options = (*BILLING, "--alias", "locks.example", "--zone", "b.example=west", "--days", "90")
+        cluster = self.cluster(options=options)
         hosts, admin = [cluster[name] for name in "abc"], cluster.admin
         lease = cluster.json("acquire", "held", "--ttl", "9m")["lease_id"]
         lost = admin.parent.rename(self.path("lost")) / "admin"

@@ -68,7 +68,7 @@ class LostLog(harness.TestCase):
 
     def test_a_new_log_continues_above_the_ceilings(self):
         self.node.start()
-        self.a.wait(lambda: "GRANTS_BLOCKED" in self.a.run("acquire", "x").out, "the block for the earlier log's leases")
+        self.a.wait(lambda: "GRANTS_BLOCKED" in self.a.run("acquire", "x").out, "the block for earlier leases")
         self.a.json("namespace", "unblock", "--all", "--reason", "a test")
         self.assertGreater(self.next_token(), self.token)
         self.a.json("region", "recover")

@@ -149,7 +149,8 @@ class LostTier(Case):
         world.json("region", "recover")
         self.acquire("eu", "kept", "us.orders", code=NOT_DONE)
         world.wait_status(lambda status: "identity later differs" in str(status["problems"]), "the old identities")
-        self.assertIn("global is behind", world.json("identity", "sync", "--from", "global", code=USAGE)["error"]["message"])
+        refusal = world.json("identity", "sync", "--from", "global", code=USAGE)
+        self.assertIn("global is behind", refusal["error"]["message"])
         self.assertIn("global: add or update the identity later", world.run("identity", "sync", "--from", "us").err)
         self.assert_serves()
         self.facts["global"].check(world.access_to("global"), recovered=True)
@@ -178,8 +179,9 @@ class Certificates(Case):
         lost = world.admin.parent.rename(self.path("lost"))
         for host in "ab":
             world[host].json("cluster", "invite", self.path(host + ".json"))
-        answer = harness.run("cluster", "adopt", sites.hosts_of("abc"), "--dir", str(world.admin.parent), "--invitation",
-                             self.path("a.json"), "--invitation", self.path("b.json"), timeout=2 * sites.DEADLINE)
+        answer = harness.run("cluster", "adopt", sites.hosts_of("abc"), "--dir", str(world.admin.parent),
+                             "--invitation", self.path("a.json"), "--invitation", self.path("b.json"),
+                             timeout=2 * sites.DEADLINE)
         self.assertEqual(answer.code, NOT_DONE, f"{answer}\n{world.logged()}")
         # The applications keep their profiles, and get the new CA.
         shutil.copytree(lost / "admin/clients", world.admin / "clients")
