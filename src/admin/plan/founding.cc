@@ -218,10 +218,14 @@ void FoundPlanner::PlanIdentities(const Facts& facts, Plan& plan) {
 void FoundPlanner::PlanFilling(const Facts& facts, const Identities& source,
                                const ClusterFacts& fresh, Plan& plan) {
   plan.AddWait(fresh, {"all regions list it", WhyNotListed(facts, fresh), Wait::Expiry::kUnknown});
-  // A command that changes identities may have reached the new cluster first.
+  // A command that changes identities may have reached the new cluster first. But an identity that
+  // was removed while its copy was on the way only seems newer, and has no token to prove it.
   IdentityList wanted = source.list;
   for (const std::string& name : ListNewer(source, *fresh.identities)) {
-    wanted[name] = fresh.identities->list.at(name);
+    const client::IdentityInfo& newer = fresh.identities->list.at(name);
+    if (!newer.tokens.empty() || !wanted.contains(name) || !wanted.at(name).removed) {
+      wanted[name] = newer;
+    }
   }
   const std::vector<std::string> revoked =
       Planted(Bug::kCopyOmitsRevocations) ? std::vector<std::string>() : ListAllRevoked(facts);

@@ -82,10 +82,12 @@ Status CheckMayIssue(const Facts& facts, const ClusterFacts& cluster) {
                      " is replacing the CAs, and no certificate is issued until somebody repeats "
                      "and finishes `holdfast cluster replace-ca`");
   }
-  if (!progress.has_value() && !own.empty()) {
+  // Such a copy would issue certificates from a CA that the machines refuse.
+  const bool replaces_node_ca = !facts.folder.AuthorityOf(cluster::kNodeAuthority).next.empty();
+  if (progress.has_value() ? replaces_node_ca : !own.empty()) {
     return BusyError(
-        "this folder is from the middle of a replacement of the CAs that the cluster is no longer "
-        "in; use a newer copy, or repeat and finish `holdfast cluster replace-ca`");
+        "this folder is from the middle of a replacement of the CAs, and the cluster has moved on "
+        "since; use a newer copy, or repeat and finish `holdfast cluster replace-ca`");
   }
   return {};
 }

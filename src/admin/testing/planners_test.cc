@@ -190,6 +190,14 @@ TEST_F(Planners, NoFolderIssuesCertificatesWhileTheCasAreReplaced) {
   EXPECT_EQ(Run(bob_, MachinesPlanner({.replace = "c", .force = true})), "done");
 }
 
+TEST_F(Planners, ACopyFromBeforeTheOldCaWasRefusedIssuesNoCertificates) {
+  EXPECT_EQ(Run(ann_, ReplaceCa("a,b,c", false, 2)), "done");
+  bob_ = ann_;
+  EXPECT_EQ(Run(ann_, ReplaceCa("a,b,c")), "done");
+  EXPECT_THAT(Run(bob_, Add("d")), HasSubstr("from the middle of a replacement"));
+  EXPECT_EQ(Run(ann_, Add("d")), "done");
+}
+
 TEST_F(Planners, AnotherFolderFinishesAReplacementWhoseKeysItLacks) {
   ModelCommand first = Begin(ann_, ReplaceCa("a,b,c"));
   while (bob_.Reaches("", "a")) {
@@ -274,6 +282,24 @@ TEST_F(RegionPlanners, AnOldFolderRemovesTheVotersOfALostRegionThatItHasNeverSee
   world_.Apply("e", &ModelCluster::Stop);
   EXPECT_EQ(Run(bob_, RemoveRegionPlanner("ap", "")), "done");
   EXPECT_EQ(world_.ListMachines("global"), cluster::VotersOn(Hosts("a,d,w")));
+}
+
+TEST_F(RegionPlanners, ANewRegionDropsAnIdentityThatWasRemovedWhileItsCopyWasOnTheWay) {
+  EXPECT_EQ(Run(ann_, Identity(IdentityCall::kAdd, "shop")), "done");
+  EXPECT_EQ(Run(ann_, Identity(IdentityCall::kRemove, "shop")), "done");
+  installs_ = false;
+  EXPECT_THAT(Run(ann_, AddRegionPlanner("ap", Hosts("e"), "seed")), HasSubstr("unreachable"));
+  Install(ann_, "e");
+  ModelCommand command = Begin(ann_, AddRegionPlanner("ap", Hosts("e"), "seed"));
+  while (world_.FindNewestLog("ap") == nullptr && !command.change().outcome().has_value()) {
+    command.Advance({});
+    world_.Tick();
+  }
+  ASSERT_NE(world_.FindNewestLog("ap"), nullptr);
+  const ChangeIdentity late_copy{IdentityCall::kAdd, {.name = "shop"}};
+  ASSERT_TRUE(IdentitiesOf("ap").Change(late_copy, world_.wall()).ok());
+  EXPECT_EQ(Finish(ann_, command), "done");
+  EXPECT_TRUE(IdentitiesOf("ap").List({.identities = true}).list.at("shop").removed);
 }
 
 TEST_F(RegionPlanners, SyncRefusesASourceThatIsBehindUnlessItIsForced) {

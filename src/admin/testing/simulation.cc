@@ -284,8 +284,8 @@ void Simulation::Conclude(Administrator& administrator, Status outcome) {
   if (open == open_.end()) {
     return;
   }
-  // The operator follows the advice for a copy of the folder from the middle of a replacement.
-  if (!outcome.ok() && outcome.error().message.contains("from the middle") &&
+  // The operator follows the advice to finish a replacement that nobody is working on.
+  if (!outcome.ok() && outcome.error().message.contains("`holdfast cluster replace-ca`") &&
       !std::ranges::contains(open_, Task::Kind::kReplaceCa, &Task::kind)) {
     Open({.kind = Task::Kind::kReplaceCa, .text = "replace-ca"});
     return;
@@ -308,6 +308,9 @@ void Simulation::Conclude(Administrator& administrator, Status outcome) {
   }
   if (outcome.ok() || is_obsolete || (!outcome.ok() && IsRevokedToken(outcome.error()))) {
     open_.erase(open);
+  }
+  if (outcome.ok() && task.kind == Task::Kind::kRemoveRegion) {
+    std::erase_if(open_, [&](const Task& other) { return other.only == task.name; });
   }
 }
 
