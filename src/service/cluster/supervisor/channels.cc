@@ -30,8 +30,9 @@ std::string ExplainFailure(const std::string& address, const grpc::Status& statu
   }
   if (says("CERTIFICATE_VERIFY_FAILED") || says("certificate verify failed")) {
     return "the certificate of " + address +
-           " is from another cluster or has expired, or one of the clocks is wrong; for an expired "
-           "one, repeat `holdfast cluster init`, and install the machine's folder";
+           " is from another cluster, is from before or after a replacement of the CAs, or has "
+           "expired, or one of the clocks is wrong; for an expired one, repeat `holdfast cluster "
+           "init`, and install the machine's folder";
   }
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
     return address + " does not respond in time";
