@@ -1,11 +1,12 @@
 // Tests the changes of identities, their repetition and their limits.
+#include "service/core/identities/identities.h"
+
 #include <memory>
 #include <string>
 #include <utility>
 
 #include <gtest/gtest.h>
 
-#include "service/core/identities/identities.h"
 #include "service/core/limits.h"
 #include "service/core/machine.h"
 
