@@ -59,7 +59,11 @@ bool Directory::Update(Facts& facts) {
   HF_CHECK(facts.clusters.size() == targets_.size(), "every target was observed");
   for (std::size_t i = 0; i < targets_.size(); ++i) {
     if (const ClusterFacts& found = facts.clusters[i]; found.is_found()) {
-      targets_[i].machines = found.machines;
+      // Without a quorum, the machines' list may be older than the addresses that led to them.
+      if (found.has_list()) {
+        targets_[i].machines.clear();
+      }
+      AddMissing(found.machines, targets_[i].machines);
       targets_[i].endpoints = found.endpoints;
     }
   }
@@ -216,11 +220,11 @@ std::vector<Step> Directory::PlanFolder(const Facts& facts) const {
   // The regions come first, because the global cluster takes the zones of its voters from them.
   for (auto each = facts.clusters.rbegin(); each != facts.clusters.rend(); ++each) {
     const bool is_known = folder.clusters.contains(each->name);
-    const bool has_list = each->seen.view.has_value() && !each->seen.view->machines.empty();
-    if (has_list && (!is_known || folder.clusters.at(each->name) != each->machines)) {
+    if (each->has_list() && (!is_known || folder.clusters.at(each->name) != each->machines)) {
       steps.push_back({each->name, UpdateFolder{each->machines}});
     }
-    if (each->is_found() && (is_known || has_list) && !folder.have_run.contains(each->name)) {
+    if (each->is_found() && (is_known || each->has_list()) &&
+        !folder.have_run.contains(each->name)) {
       steps.push_back({each->name, RecordFounding{}});
     }
   }

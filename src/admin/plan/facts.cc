@@ -68,8 +68,7 @@ void ClusterFacts::SetSurvey(cluster::Observation survey, const Target& target) 
     }
     return;
   }
-  const bool has_list = seen.view.has_value() && !seen.view->machines.empty();
-  machines = has_list ? seen.view->machines : voter->membership.machines;
+  machines = has_list() ? seen.view->machines : voter->membership.machines;
   if (!target.keeps_endpoints) {
     endpoints = EndpointsOf(machines);
   }

@@ -92,6 +92,8 @@ struct ClusterFacts {
   bool is_global() const { return name == cluster::kGlobalName; }
   // Whether a voter has responded.
   bool is_found() const { return seen.NewestCluster() != nullptr; }
+  // A quorum has confirmed `machines`.
+  bool has_list() const { return seen.view.has_value() && !seen.view->machines.empty(); }
   bool is_renewed() const { return region.ok() && region->status.renewed; }
   // Returns the ID that fences this command's requests, which is its own once it has the claim.
   std::string holder() const { return record.ok() ? record->record.holder() : ""; }

@@ -332,6 +332,21 @@ TEST(Record, SurvivesItsEncodingAndIsEmptyIfDamaged) {
   EXPECT_EQ(DecodeRecord(text.substr(1)), Record());
 }
 
+// The machines have new addresses, and report their old ones until a recovery has finished.
+TEST(Directory, KeepsItsAddressesWhileNoQuorumConfirmsOthers) {
+  const Target target{.name = "", .machines = Hosts("d")};
+  cluster::Report report;
+  report.membership.phase = cluster::Phase::kVoter;
+  report.membership.machines = Hosts("a");
+  cluster::Observation seen;
+  seen.contacts.push_back({target.machines.front(), report, {}});
+  Facts facts;
+  facts.clusters.emplace_back(target).SetSurvey(seen, target);
+  Directory directory({target}, /*finds_regions=*/false);
+  EXPECT_TRUE(directory.Update(facts));
+  EXPECT_EQ(directory.targets().front().machines, Hosts("d,a"));
+}
+
 TEST(Claims, AClusterThatCannotStoreOneIsRepairedWithoutIt) {
   Facts facts;
   ClusterFacts& full = facts.clusters.emplace_back(Target{.name = "eu"});
