@@ -26,7 +26,7 @@ class Case(sites.TestCase):
         if not root.exists():
             for name in ("etc/systemd/system", "var/lib", "var/log"):
                 (root / name).mkdir(parents=True)
-            for name in ("hosts", "nsswitch.conf"):
+            for name in ("hosts", "ld.so.cache", "nsswitch.conf"):
                 shutil.copy(f"/etc/{name}", root / "etc")
             (root / "etc/systemd/system/holdfast.service").touch()
             (root / "etc/passwd").write_text("holdfast:x:0:0::/:/bin/false\n")
