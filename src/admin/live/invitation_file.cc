@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/live/connections.h"
+#include "common/base/errors.h"
 #include "common/base/id.h"
 #include "common/base/names.h"
 #include "common/base/status_macros.h"

@@ -81,7 +81,12 @@ void ClusterFacts::ReadRecord(
   Result<cluster::StoredRecord> stored =
       SendToAny(ListMachinesWithQuorum(), [&](const Machine& machine) {
         through = machine;
-        return request(machine);
+        Result<cluster::StoredRecord> read = request(machine);
+        // The machine may not know yet that its member is damaged.
+        if (read.ok() && has_list() && read->view.machines.empty()) {
+          read = UnavailableError(machine.name + " has returned a damaged list of machines");
+        }
+        return read;
       });
   if (!stored.ok()) {
     record = stored.error();
@@ -120,6 +125,10 @@ Machines ClusterFacts::ListMachinesWithQuorum() const {
       found.push_back(contact.machine);
     }
   }
+  std::ranges::stable_partition(found, [this](const Machine& machine) {
+    const cluster::Member* member = seen.view->MemberOf(machine);
+    return member == nullptr || !seen.IsDamaged(*member);
+  });
   return found;
 }
 

@@ -347,6 +347,30 @@ TEST(Directory, KeepsItsAddressesWhileNoQuorumConfirmsOthers) {
   EXPECT_EQ(directory.targets().front().machines, Hosts("d,a"));
 }
 
+TEST(Facts, TheRecordIsNotReadThroughADamagedMember) {
+  const Target target{.name = "", .machines = Hosts("a,b,c")};
+  cluster::Observation seen;
+  seen.view.emplace().machines = target.machines;
+  for (const Machine& machine : target.machines) {
+    seen.view->members.push_back(
+        {.id = seen.contacts.size() + 1, .name = machine.name, .peer_url = machine.PeerUrl()});
+    cluster::Report report;
+    report.membership.phase = cluster::Phase::kVoter;
+    report.has_quorum = true;
+    seen.contacts.push_back({machine, report, {}});
+  }
+  seen.view->damaged_members = {1};
+  ClusterFacts facts(target);
+  facts.SetSurvey(seen, target);
+  facts.ReadRecord(target, [&](const Machine& machine) -> Result<cluster::StoredRecord> {
+    cluster::StoredRecord stored;
+    stored.view = machine.name == "b" ? cluster::View() : *seen.view;
+    return stored;
+  });
+  ASSERT_TRUE(facts.record.ok());
+  EXPECT_EQ(facts.record->through.name, "c");
+}
+
 TEST(Claims, AClusterThatCannotStoreOneIsRepairedWithoutIt) {
   Facts facts;
   ClusterFacts& full = facts.clusters.emplace_back(Target{.name = "eu"});

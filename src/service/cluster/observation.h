@@ -109,7 +109,7 @@ struct View {
 // does not interpret the text.
 struct StoredRecord {
   static constexpr std::size_t kHolderBytesMax = 1024;
-  static constexpr std::size_t kTextBytesMax = 64 * 1024;
+  static constexpr std::size_t kTextBytesMax = 64UZ * 1024;
 
   std::string holder;  // A request that names another holder is refused.
   std::string text;

@@ -261,7 +261,7 @@ class Replicated(Case):
         self.assertTrue(cluster.json("runs", "forget", "job", key)["forgotten"])
         self.assertEqual(len(agent.json("runs", "list")["runs"]), 2)
 
-    def test_a_domain_has_its_records_in_every_region_until_it_moves(self):
+    def test_a_domain_has_its_records_in_every_region_even_after_a_move(self):
         etcd = Etcd(self.folder, 1)
         self.addCleanup(etcd.close)
         a, b = (self.server("--etcd", etcd.clients[0], "--set", f"etcd.prefix=/log-{name}", "--node", name,
@@ -292,7 +292,7 @@ class Replicated(Case):
         repeat(a, "acquire", "probe", "-n", "eu.jobs")
         self.finish("moved")
         self.assertIn("the lock was lost (BROKEN)", job.wait().err)
-        self.assert_runs(a, *options)
+        self.assert_done(a, *options)
         self.assert_done(b, *options)
         self.assertEqual(b.json("namespace", "get", "eu.jobs")["policy"]["runs_per_tenant"], 7)
 

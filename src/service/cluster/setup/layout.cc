@@ -85,7 +85,8 @@ Result<std::string> ApplyRegions(const LayoutRequest& request, const Layout& exi
 }
 
 // The voters of a global cluster that has run are changed by the commands for a running cluster.
-Status ApplyVoters(const LayoutRequest& request, std::set<std::string> running, Sites& sites) {
+Status ApplyVoters(const LayoutRequest& request, const std::set<std::string>& running,
+                   Sites& sites) {
   Machines present = sites.global.machines;
   std::erase_if(present, [&](const Machine& voter) { return sites.SiteOf(voter) != voter.name; });
   const Machines witnesses = request.witnesses.empty() ? present : VotersOn(request.witnesses);
@@ -118,7 +119,7 @@ Result<Layout> PlanRegions(const LayoutRequest& request, const Layout& existing,
   HF_ASSIGN_OR_RETURN(std::string converted, ApplyRegions(request, existing, model, sites));
   std::set<std::string> running = history.have_run;
   running.insert(converted);
-  HF_RETURN_IF_ERROR(ApplyVoters(request, std::move(running), sites));
+  HF_RETURN_IF_ERROR(ApplyVoters(request, running, sites));
   const Duration round_trip = request.round_trip.value_or(sites.global.round_trip);
   std::vector<Manifest*> manifests = {&sites.global};
   for (Manifest& region : sites.regions) {

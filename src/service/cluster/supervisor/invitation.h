@@ -2,6 +2,7 @@
 // has the certificate of a short-lived CA, which service/cluster/invitations.h spreads.
 #pragma once
 
+#include <chrono>
 #include <string>
 
 #include "common/base/time.h"
@@ -11,7 +12,7 @@
 namespace holdfast::cluster {
 
 // An invitation that ends later than this from now has no effect.
-inline constexpr Duration kInvitationLifeMax = Seconds(7 * 86'400);
+inline constexpr Duration kInvitationLifeMax = std::chrono::days(7);
 
 // Stores the CA's certificate in the data directory, in place of an earlier one. The caller may be
 // root or the service's user.
