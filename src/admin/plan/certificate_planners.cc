@@ -118,13 +118,14 @@ void PlanProgress(const Facts& facts, const std::optional<CaProgress>& progress,
   }
 }
 
-// An earlier run was interrupted just before its end.
+// An earlier run was interrupted just before its end. If the folder has begun another replacement
+// since, the record is from an old copy of it.
 bool HasOnlyRecordLeft(const Facts& facts) {
-  return std::ranges::any_of(facts.clusters, [&](const ClusterFacts& each) {
-    const auto progress = each.record.ok() ? each.record->record.replacement : std::nullopt;
-    return progress.has_value() &&
-           progress->api_authority == facts.folder.AuthorityOf(kApiAuthority).current;
-  });
+  const FolderAuthority api = facts.folder.AuthorityOf(kApiAuthority);
+  return api.next.empty() && std::ranges::any_of(facts.clusters, [&](const ClusterFacts& each) {
+           const auto progress = each.record.ok() ? each.record->record.replacement : std::nullopt;
+           return progress.has_value() && progress->api_authority == api.current;
+         });
 }
 
 bool HasIssued(const Facts& facts) {

@@ -23,10 +23,6 @@ constexpr const char* kCopyReason = "copied from another cluster";
 // repeated command knows that the copy is unfinished.
 constexpr std::string_view kPlaceholderEnd = "00000000000000000000000000000000";
 
-bool IsPlaceholder(const IdentityInfo::Token& token) {
-  return token.sha256.ends_with(kPlaceholderEnd);
-}
-
 const IdentityInfo* FindInLog(const IdentityList& list, const std::string& name) {
   const auto found = list.find(name);
   return found == list.end() || found->second.in_file ? nullptr : &found->second;
@@ -155,6 +151,10 @@ class Copier {
 
 }  // namespace
 
+bool IsPlaceholder(const std::string& hash) {
+  return hash.ends_with(kPlaceholderEnd);
+}
+
 std::vector<std::string> DescribeDifferences(const std::map<std::string, IdentityList>& lists) {
   std::set<std::string> names;
   for (const auto& [cluster, list] : lists) {
@@ -190,7 +190,8 @@ std::vector<std::string> ListNewer(const Identities& source, const Identities& t
   const Hashes revoked_in_target = RevokedIn(target);
   std::vector<std::string> names;
   for (const auto& [name, identity] : target.list) {
-    if (!identity.in_file && std::ranges::none_of(identity.tokens, IsPlaceholder) &&
+    if (!identity.in_file &&
+        std::ranges::none_of(identity.tokens, IsPlaceholder, &IdentityInfo::Token::sha256) &&
         DescribeAccess(target.list, name) != DescribeAccess(source.list, name) &&
         IsNewer(identity, revoked_in_target, FindInLog(source.list, name),
                 source.revoked.has_value() ? &revoked_in_source : nullptr)) {
@@ -208,7 +209,7 @@ std::vector<std::string> ListAllRevoked(const Facts& facts) {
       continue;
     }
     for (const std::string& hash : each.identities->revoked.value_or(std::vector<std::string>())) {
-      if (!hash.ends_with(kPlaceholderEnd) && known.insert(hash).second) {
+      if (!IsPlaceholder(hash) && known.insert(hash).second) {
         all.push_back(hash);
       }
     }

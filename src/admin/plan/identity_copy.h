@@ -10,6 +10,9 @@
 
 namespace holdfast::admin {
 
+// Whether this is the hash that a copy of an identity has for a moment, and which no token has.
+bool IsPlaceholder(const std::string& hash);
+
 // Returns a sentence for each identity whose rights or tokens are not the same everywhere. The keys
 // name the clusters.
 std::vector<std::string> DescribeDifferences(const std::map<std::string, IdentityList>& lists);

@@ -43,6 +43,7 @@ void Faults::RestoreOnWipedMachine(const std::string& cluster, const std::string
   world_.Apply(machine, &cluster::ModelCluster::Wipe);
   if (world_.Touch(cluster).hosts.Recover(world_.FindHost(cluster, machine).value_or(0)).ok()) {
     world_.Note("restore beside a quorum", machine);
+    void_restore_ = cluster;
   }
   world_.Apply(machine, &cluster::ModelCluster::Start);
 }
@@ -120,6 +121,9 @@ std::optional<Disaster> Faults::Inject(bool are_idle) {
   const auto is_whole = [this](const auto& name) {
     return world_.sites().at(name).hosts.IsWhole();
   };
+  if (void_restore_.has_value() && is_whole(*void_restore_)) {
+    void_restore_.reset();
+  }
   if (awaits_disaster_ && are_idle && down_.empty() &&
       std::ranges::all_of(workload_.ListClusters(), is_whole)) {
     return InjectDisaster();

@@ -29,6 +29,8 @@ class Faults {
   // not know what to do otherwise.
   std::optional<Disaster> Inject(bool are_idle);
   bool awaits_disaster() const { return awaits_disaster_; }
+  // Whether a machine that was restored beside a quorum has yet to rejoin it.
+  bool HasVoidRestore(const std::string& cluster) const { return void_restore_ == cluster; }
 
   // Stops and wipes all machines that the region has ever had.
   void Decommission(const std::string& region);
@@ -46,6 +48,7 @@ class Faults {
   ModelWorld& world_;
   Workload& workload_;
   std::set<std::string> down_;
+  std::optional<std::string> void_restore_;
   bool awaits_disaster_ = false;
 };
 

@@ -198,6 +198,17 @@ TEST_F(Planners, ACopyFromBeforeTheOldCaWasRefusedIssuesNoCertificates) {
   EXPECT_EQ(Run(ann_, Add("d")), "done");
 }
 
+TEST_F(Planners, ACopyFromAnEarlierReplacementDoesNotEndTheNextOne) {
+  EXPECT_EQ(Run(ann_, ReplaceCa("a,b,c", false, 2)), "done");
+  bob_ = ann_;
+  EXPECT_EQ(Run(ann_, ReplaceCa("a,b,c", true)), "done");
+  EXPECT_EQ(Run(ann_, MachinesPlanner({.replace = "c", .with = Hosts("d")[0]})), "done");
+  EXPECT_EQ(Run(ann_, ReplaceCa("a,b,d", false, 1)), "done");
+  EXPECT_EQ(Run(bob_, ReplaceCa("a,b,d", false, 1)), "done");
+  EXPECT_EQ(Run(ann_, ReplaceCa("a,b,d", true)), "done");
+  EXPECT_FALSE(world_.AdmitsOutsider());
+}
+
 TEST_F(Planners, AnotherFolderFinishesAReplacementWhoseKeysItLacks) {
   ModelCommand first = Begin(ann_, ReplaceCa("a,b,c"));
   while (bob_.Reaches("", "a")) {

@@ -33,6 +33,19 @@ struct Administrator {
   BootTime paused_until{};
 };
 
+// Nobody repeats a change to a region that is gone, or adds a machine that was removed meanwhile.
+bool Overrules(const Task& finished, const Task& other) {
+  if (finished.kind == Task::Kind::kRemoveRegion) {
+    return other.only == finished.name;
+  }
+  const MachinesRequest& change = finished.machines;
+  return other.kind == Task::Kind::kMachines &&
+         std::ranges::any_of(other.machines.add, [&](const Machine& each) {
+           return std::ranges::contains(change.remove, each.name) ||
+                  (change.with.has_value() && change.replace == each.name);
+         });
+}
+
 class Simulation {
  public:
   explicit Simulation(std::uint32_t seed)
@@ -101,7 +114,10 @@ void Simulation::Tick() {
     }
   }
   world_.Tick();
-  tokens_.Check(workload_.ListClusters());
+  // A backup brings back tokens that were revoked later, until the quorum voids its restore.
+  std::vector<std::string> clusters = workload_.ListClusters();
+  std::erase_if(clusters, [this](const auto& name) { return faults_.HasVoidRestore(name); });
+  tokens_.Check(clusters);
 }
 
 void Simulation::InstallLater(const ModelWorkstation::Roles& roles) {
@@ -284,11 +300,14 @@ void Simulation::Conclude(Administrator& administrator, Status outcome) {
   if (open == open_.end()) {
     return;
   }
-  // The operator follows the advice to finish a replacement that nobody is working on.
-  if (!outcome.ok() && outcome.error().message.contains("`holdfast cluster replace-ca`") &&
-      !std::ranges::contains(open_, Task::Kind::kReplaceCa, &Task::kind)) {
-    Open({.kind = Task::Kind::kReplaceCa, .text = "replace-ca"});
-    return;
+  // The operator runs a command that the message asks for, unless somebody is already doing that.
+  for (const Task& advice : {Task{.kind = Task::Kind::kReplaceCa, .text = "replace-ca"},
+                             Task{.kind = Task::Kind::kSync, .text = "identity sync"}}) {
+    if (!outcome.ok() && outcome.error().message.contains(advice.text + "`") &&
+        !std::ranges::contains(open_, advice.kind, &Task::kind)) {
+      Open(advice);
+      return;
+    }
   }
   const bool is_refused = !outcome.ok() && (outcome.error().code == ErrorCode::kInvalidArgument ||
                                             outcome.error().code == ErrorCode::kAlreadyExists);
@@ -309,8 +328,8 @@ void Simulation::Conclude(Administrator& administrator, Status outcome) {
   if (outcome.ok() || is_obsolete || (!outcome.ok() && IsRevokedToken(outcome.error()))) {
     open_.erase(open);
   }
-  if (outcome.ok() && task.kind == Task::Kind::kRemoveRegion) {
-    std::erase_if(open_, [&](const Task& other) { return other.only == task.name; });
+  if (outcome.ok()) {
+    std::erase_if(open_, [&](const Task& other) { return Overrules(task, other); });
   }
 }
 

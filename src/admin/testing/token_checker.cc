@@ -1,5 +1,7 @@
 #include "admin/testing/token_checker.h"
 
+#include "admin/plan/identity_copy.h"
+
 namespace holdfast::admin {
 
 void TokenChecker::OnOpened(std::uint64_t task, const ChangeIdentity& change,
@@ -15,7 +17,9 @@ void TokenChecker::OnOpened(std::uint64_t task, const ChangeIdentity& change,
     }
     IdentityList list = log->identities.List({.identities = true}).list;
     for (const client::IdentityInfo::Token& token : list[change.request.name].tokens) {
-      doomed.insert(token.sha256);
+      if (!IsPlaceholder(token.sha256)) {
+        doomed.insert(token.sha256);
+      }
     }
   }
   std::erase_if(valid_, [&](const std::string& token) { return doomed.contains(token); });
