@@ -273,8 +273,8 @@ class Verbs(HttpCase):
         self.assertEqual(both("/v1/identities")["identities"], [])
         for change in ("add", "set", "remove", "import", "add-token", "revoke-token"):
             self.assertEqual(post("/v1/identities/" + change, 400, name="anonymous")["field"], "name")
-        self.assertTrue(post("/v1/identities/revoke-tokens", sha256=["ab" * 32])["changed"])
-        self.assertEqual(both("/v1/identities/revoked-tokens")["sha256"], ["ab" * 32])
+        self.assertIn("authentication", post("/v1/identities/revoke-tokens", 409, sha256=["ab" * 32])["detail"])
+        self.assertEqual(both("/v1/identities/revoked-tokens")["sha256"], [])
         self.assertEqual(both("/v1/leader-changes")["changes"], [])
         self.assertGreater(int(both("/v1/activity")["grants"]), 0)
         self.assertEqual(both("/v1/members"), {"self": "", "members": []})
