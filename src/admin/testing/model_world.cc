@@ -192,6 +192,8 @@ void ModelWorld::Renew(const std::string& name, ModelLog& log) {
     const region::Succession succession = PlanSuccession(tier_, name, log.id);
     log.last_token = succession.token_floor;
     log.blocked_until = now_ + succession.block.locks;
+    // Most runs end before the block does, and so before the first grant.
+    Require(log.last_token >= sites_.at(name).last_token, "fencing tokens rise");
   }
   log.has_joined = true;
   region::RegionRecord& own = tier_.regions[name].record;
