@@ -3,6 +3,7 @@ file, merging audit logs, and health checks while etcd is down."""
 
 import json
 import os
+import pathlib
 import re
 import signal
 import socket
@@ -294,8 +295,9 @@ class Migrate(DayTwo):
         ageing.age(old)
         self.assertEqual(0, old.stop())
         etcd.processes[0].send_signal(signal.SIGSTOP)  # This slows the migration down.
-        self.start_migration(old, etcd)
-        harness.wait_until(lambda: "recovered snapshot=" in self.migration_log(), "the old state is read")
+        migration = self.start_migration(old, etcd)
+        harness.wait_until(lambda: f" WRITE {migration.pid} " in pathlib.Path("/proc/locks").read_text(),
+                           "the old directory is locked")
         self.assertEqual(69, self.try_start(old), f"the old server serves while it is moved\n{self.migration_log()}")
 
     def test_a_move_that_was_killed_leaves_one_that_serves(self) -> None:
