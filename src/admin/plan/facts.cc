@@ -133,7 +133,7 @@ Machines ClusterFacts::ListMachinesWithQuorum() const {
 }
 
 std::string ClusterFacts::WhyNoQuorum() const {
-  if (!seen.view.has_value() || seen.view->machines.empty() || !AreMostVotersHealthy(seen)) {
+  if (!has_list() || !AreMostVotersHealthy(seen)) {
     const std::string why = WhyNotSettled(seen, machines);
     return why.empty() ? "most machines have yet to report one" : why;
   }

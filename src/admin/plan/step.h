@@ -136,7 +136,7 @@ struct Effect {
 };
 
 // The steps that remain, as far as they can be foreseen. Only the first is taken before the planner
-// is asked again, and `--dry-run` prints them all.
+// makes a new plan, and `--dry-run` prints them all.
 class Plan {
  public:
   // `taken` identifies the steps of this command that have succeeded, and must outlive the plan.
