@@ -11,6 +11,8 @@ simulation_test(replay holdfast-sim --seed 12)
 simulation_test(late_grant holdfast-sim --seed 231)
 # An outage of etcd delays a larger limit, under which the pot has refilled meanwhile.
 simulation_test(late_limit holdfast-sim --seed 3731)
+# A charge is capped in a limit on demand that was created again, and has forgotten its latest turn.
+simulation_test(forgotten_turn holdfast-sim --seed 1729012791025)
 simulation_test(seeds_201 holdfast-sim --first 201 --seeds 800)
 foreach(first IN ITEMS 1001 2001 3001 4001)
   simulation_test(seeds_${first} holdfast-sim --first ${first} --seeds 1000)

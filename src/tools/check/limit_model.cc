@@ -313,10 +313,10 @@ std::string LimitModel::Judge(BucketRequest request, const core::TakeResult& res
   const Bucket before = BucketOf(request.key);
   const Amount spent_before = SpentAt(before, now_);
   Amount spent = spent_before;
-  if (std::string broken = JudgeDecision(request, result, spent); !broken.empty()) {
+  if (std::string broken = JudgeWithEachLastTurn(request, result, spent); !broken.empty()) {
     spent = 0;
     if ((!before.may_be_forgotten && evictions == 0) ||
-        !JudgeDecision(request, result, spent).empty()) {
+        !JudgeWithEachLastTurn(request, result, spent).empty()) {
       return broken;
     }
     evictions -= before.may_be_forgotten ? 0 : 1;
@@ -327,6 +327,20 @@ std::string LimitModel::Judge(BucketRequest request, const core::TakeResult& res
     buckets_[request.key] = {spent, now_, false, before.had_plan && IsRecent(before)};
   }
   return {};
+}
+
+// A result is rounded, so the amount that a charge has left cannot be derived from it.
+std::string LimitModel::JudgeWithEachLastTurn(const BucketRequest& request,
+                                              const core::TakeResult& result, Amount& spent) const {
+  const Amount spent_before = spent;
+  std::string broken = JudgeDecision(request, result, spent);
+  const auto fits = [&](Duration last_turn_after) {
+    BucketRequest other = request;
+    other.last_turn_after = last_turn_after;
+    spent = spent_before;
+    return JudgeDecision(other, result, spent).empty();
+  };
+  return broken.empty() || std::ranges::any_of(request.other_last_turns, fits) ? "" : broken;
 }
 
 std::string LimitModel::JudgeDecision(const BucketRequest& request, const core::TakeResult& result,
@@ -378,12 +392,7 @@ std::string LimitModel::JudgePayment(const BucketRequest& request, const core::T
   const Amount reserved =
       std::clamp<Amount>(taken - AmountOf(CapacityFor(request)), 0,
                          rules_.exempts_turns ? Refill(request.last_turn_after) : 0);
-  Amount kept = std::min(charged, std::max(MostOwed(request) + reserved, taken));
-  if (request.may_lack_turns &&
-      AmountOf(result.capped) >= charged - kept + kPerMilliToken + kRoundingError) {
-    kept = std::max(charged - AmountOf(result.capped),
-                    std::min(charged, std::max(MostOwed(request), taken)));
-  }
+  const Amount kept = std::min(charged, std::max(MostOwed(request) + reserved, taken));
   spent = HasWindows() && rules_.counts_overage ? charged : kept;
   const Amount error = AmountOf(result.capped) - (charged - kept);
   const bool is_wrong = error < -kRoundingError || error >= kPerMilliToken + kRoundingError;

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/base/time.h"
 #include "service/core/central/messages.h"
@@ -25,9 +26,10 @@ struct BucketRequest {
   std::map<std::int64_t, MilliTokens> named_refunds{};
   std::optional<MilliTokens> limit{};  // The override that applies (R11).
   Duration wait{};
-  // How far away the limit's latest turn is (D1), and whether the limit may have forgotten it.
+  // How far away the limit's latest turn is (D1).
   Duration last_turn_after{};
-  bool may_lack_turns = false;
+  // The other values that this can have, if the limit may have been removed and created again.
+  std::vector<Duration> other_last_turns{};
 
   bool Has(core::TakeAction action) const { return costs.contains(action); }
   MilliTokens Cost(core::TakeAction action) const { return Has(action) ? costs.at(action) : 0; }
@@ -125,6 +127,8 @@ class LimitModel {
   std::optional<core::TakeVerdict> FindMistake(const BucketRequest& request) const;
   void ApplyNamedRefunds(BucketRequest& request, const core::TakeResult& result);
   // These judge a result on the assumption that the bucket had spent `spent`, which they update.
+  std::string JudgeWithEachLastTurn(const BucketRequest& request, const core::TakeResult& result,
+                                    Amount& spent) const;
   std::string JudgeDecision(const BucketRequest& request, const core::TakeResult& result,
                             Amount& spent) const;
   std::string JudgePayment(const BucketRequest& request, const core::TakeResult& result,

@@ -55,6 +55,22 @@ TEST_F(LimitModelTest, AChargeMustStopAtMaxDebt) {
             "");
 }
 
+TEST_F(LimitModelTest, AChargeMayLeaveRoomOnlyForATurnThatTheLimitCanKnow) {
+  ASSERT_EQ(Judge(TakeAction::kCharge, 3000,
+                  {.admitted = true, .debt = 1000, .reset_after = Seconds(30), .used = 3000}),
+            "");
+  // The turn in 4.005 s leaves room for 400.5 thousandths of a token, and the result is rounded.
+  const core::TakeResult result{
+      .admitted = true, .debt = 1401, .capped = 1600, .reset_after = Millis(34'005), .used = 3401};
+  BucketRequest request{
+      .key = "", .costs = {{TakeAction::kCharge, 2000}}, .last_turn_after = Seconds(9)};
+  EXPECT_TRUE(model_.Judge(request, result, evictions_).starts_with("D1"));
+  request.other_last_turns = {Duration{}, Seconds(5)};
+  EXPECT_TRUE(model_.Judge(request, result, evictions_).starts_with("D1"));
+  request.other_last_turns.push_back(Millis(4005));
+  EXPECT_EQ(model_.Judge(request, result, evictions_), "");
+}
+
 TEST_F(LimitModelTest, EachCountedEvictionAllowsOneMoreBurst) {
   ASSERT_EQ(Drain(), "");
   EXPECT_EQ(Drain(), "R3");

@@ -2,6 +2,7 @@
 #include "tools/check/limit_set_model.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "common/base/check.h"
@@ -46,6 +47,21 @@ bool Fits(const core::PlanChange& change, const core::LimitSpec& pool) {
   return !change.plan.has_value() ||
          ((change.plan->period != 0) == (pool.window == WindowKind::kNone) &&
           (change.plan->start_day == 0 || pool.window == WindowKind::kMonth));
+}
+
+// A limit that was created again knows only the turns since then, which may be none.
+void SetLastTurns(BucketRequest& request, const std::vector<Duration>& turns, Duration now,
+                  bool may_be_recreated) {
+  if (turns.empty() || turns.front() <= now) {
+    return;
+  }
+  request.last_turn_after = turns.front() - now;
+  if (may_be_recreated) {
+    request.other_last_turns = {Duration{}};
+    for (const Duration turn : turns | std::views::drop(1)) {
+      request.other_last_turns.push_back(std::max(turn - now, Duration{}));
+    }
+  }
 }
 
 }  // namespace
@@ -257,8 +273,8 @@ LimitSetModel::Buckets LimitSetModel::CollectBuckets(const Group& group) {
         buckets.try_emplace({line.pool, line.key}, BucketRequest{line.key, {}}, &group.results[i])
             .first->second.first;
     request.wait = line.wait;
-    request.last_turn_after = std::max(limits_.at(line.pool).last_turn_at - group.now, Duration{});
-    request.may_lack_turns = line.pool.starts_with(core::kOnDemandPrefix);
+    SetLastTurns(request, limits_.at(line.pool).last_turns, group.now,
+                 /*may_be_recreated=*/line.pool.starts_with(core::kOnDemandPrefix));
     (line.window.has_value() ? request.named_refunds[*line.window] : request.costs[line.action]) +=
         line.cost;
     PoolModel& pool = limits_.at(line.pool).model;
@@ -301,7 +317,9 @@ std::string LimitSetModel::JudgeBuckets(const Group& group, const Buckets& bucke
       return broken + ", for the key '" + name.second + "', in " + name.first;
     }
     if (rules_.exempts_turns) {
-      limit.last_turn_at = std::max(limit.last_turn_at, group.now + result->turn_after);
+      const Duration turn = group.now + result->turn_after;
+      std::erase_if(limit.last_turns, [&](Duration older) { return older <= turn; });
+      limit.last_turns.push_back(turn);
     }
   }
   for (const auto& [name, bucket] : buckets) {

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "service/core/central/messages.h"
 #include "service/core/namespaces/namespaces.h"
@@ -29,7 +30,8 @@ class LimitSetModel {
   struct Limit {
     PoolModel model;
     bool on_demand = false;
-    Duration last_turn_at{};
+    // The times of the turns that no newer turn has exceeded, so the latest is the first.
+    std::vector<Duration> last_turns{};
   };
 
   // These follow the changes of an administrator.
