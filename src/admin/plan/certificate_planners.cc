@@ -256,12 +256,15 @@ bool ReplaceCaPlanner::PlanBeginning(const Facts& facts, Plan& plan) const {
   };
   const std::optional<CaProgress>& stored = facts.clusters.front().record->record.replacement;
   const std::string members = DescribeMembers(facts);
+  const FolderAuthority node = facts.folder.AuthorityOf(cluster::kNodeAuthority);
   CaProgress progress{.api_authority = facts.folder.AuthorityOf(kApiAuthority).next,
-                      .node_authority = facts.folder.AuthorityOf(cluster::kNodeAuthority).next,
+                      .node_authority = node.next,
                       .members = {},
                       .owner = owner_};
+  // The stored members belong to one CA. An older copy of the folder lacks that of a repetition.
   if (stored.has_value() && stored->api_authority == progress.api_authority &&
-      (progress.node_authority.empty() || stored->node_authority == progress.node_authority)) {
+      (stored->node_authority == node.next ||
+       (node.next.empty() && stored->node_authority == node.current))) {
     progress.members = stored->members;
   } else if (!progress.node_authority.empty() && !HasIssued(facts)) {
     progress.members = members;
