@@ -51,15 +51,21 @@ Status AddRegionPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) 
   if (sites.global.machines != global.machines) {
     HF_RETURN_IF_ERROR(PlanStoringList(facts, global, {sites.global.machines, {}}, plan));
   }
-  // Other commands would delete the new folders of a region that counts as removed.
+  // A removed region that still runs has missed changes to identities too.
+  const bool is_unlisted = facts.region_list.ok() && !facts.tier_regions.contains(name_);
+  const bool is_new =
+      is_unlisted || known == nullptr || !(known->is_found() || HasRun(facts, *known));
+  // Other commands would delete the new folders of a region that counts as removed. The same write
+  // names its machines, or an old folder would take the earlier region for the present one.
   Record record = global.record.ok() ? global.record->record : Record();
   if (record.removed.erase(name_) > 0) {
+    if (is_new) {
+      record.joining[name_] = machines_;
+    }
     plan.AddRecord(global, record, "that the name " + name_ + " is used again");
   }
   plan.AddOnce({name_, WriteRegionFolders{machines_}});
-  // A removed region that still runs has missed changes to identities too.
-  const bool is_unlisted = facts.region_list.ok() && !facts.tier_regions.contains(name_);
-  if (is_unlisted || known == nullptr || !(known->is_found() || HasRun(facts, *known))) {
+  if (is_new) {
     PlanMarkingAsNew(facts, name_, machines_, plan);
   }
   ListChange voters{sites.VotersWith(region), {}};
