@@ -57,7 +57,7 @@ const COLUMNS: Column<ListedIdentity>[] = [
         <Text value={name} />
         {changed_at && (
           <Detail>
-            {removed ? "Removed" : "Changed"} <TimeAgo value={changed_at} />
+            {removed ? "Removed" : "Rights set"} <TimeAgo value={changed_at} />
           </Detail>
         )}
       </>

@@ -79,16 +79,16 @@ bool IsNewer(const IdentityInfo& target, const Hashes& revoked_in_target,
   if (std::ranges::any_of(source->tokens, is_revoked)) {
     return true;
   }
-  if (revoked_in_source != nullptr) {
-    const auto is_unknown = [&](const IdentityInfo::Token& token) {
-      return !HasToken(source, token.sha256) && !revoked_in_source->contains(token.sha256);
-    };
-    if (std::ranges::any_of(target.tokens, is_unknown)) {
-      return true;
-    }
-    if (DescribeRightsOf(target) == DescribeRightsOf(*source)) {
-      return false;
-    }
+  const auto is_unknown = [&](const IdentityInfo::Token& token) {
+    return !HasToken(source, token.sha256) &&
+           (revoked_in_source != nullptr ? !revoked_in_source->contains(token.sha256)
+                                         : token.added_at > source->changed_at);
+  };
+  if (std::ranges::any_of(target.tokens, is_unknown)) {
+    return true;
+  }
+  if (revoked_in_source != nullptr && DescribeRightsOf(target) == DescribeRightsOf(*source)) {
+    return false;
   }
   return target.changed_at > source->changed_at;
 }

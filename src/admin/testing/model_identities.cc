@@ -81,7 +81,9 @@ Result<client::IdentityResult> ModelIdentities::Change(const ChangeIdentity& cha
       revoked_.push_back(token.sha256);
     }
   }
-  after.changed_at = now;
+  if (after.removed != before.removed || after.caller.role != before.caller.role) {
+    after.changed_at = now;
+  }
   list_[name] = after;
   return client::IdentityResult{true, after};
 }

@@ -71,7 +71,12 @@ IdentityChanged Identities::Run(Context& context, const Origin& /*from*/,
       (!is_known && by_name_.size() >= kIdentityNamesMax)) {
     return {IdentityResult::kTooManyIdentities};
   }
-  after.changed_at = context.wall;
+  // The time decides between the rights of several clusters, so a new token must not make those of
+  // a restored one look like the newest. Until revocations can be listed, it orders the tokens too.
+  if (after.rights != before.rights || after.removed != before.removed ||
+      !StoresCopiedRevocations(context.feature_level)) {
+    after.changed_at = context.wall;
+  }
   Store(after, ++revision_);
   return {IdentityResult::kChanged, std::move(after)};
 }
@@ -84,8 +89,6 @@ IdentityResult Identities::RecordFileRevocation(const ChangeIdentity& command) {
   return is_new ? IdentityResult::kChanged : IdentityResult::kUnchanged;
 }
 
-// An identity keeps its `changed_at`, which decides between the copies of it in several clusters.
-// Otherwise a copied revocation would make outdated rights look like the newest ones.
 IdentityResult Identities::RevokeByHashes(const ChangeIdentity& command) {
   bool is_new = false;
   for (const auth::TokenHash& token : command.tokens) {

@@ -127,6 +127,24 @@ TEST_F(IdentitiesTest, RevokedTokensAreListedInPagesAndByPrefix) {
   EXPECT_FALSE(Check(ListRevokedTokens{.prefix = "x"}).ok());
 }
 
+TEST_F(IdentitiesTest, OnlyRightsMoveTheTimeOfTheLastChangeAfterAnUpgrade) {
+  for (const std::uint32_t level : {kCopiedRevocationsLevel - 1, kCopiedRevocationsLevel}) {
+    machine_ = std::make_unique<Machine>(level);
+    const auto moves_time = [this](const ChangeIdentity& change) {
+      EXPECT_EQ(Change(change), kChanged);
+      return Page({.with_removed = true}).identities.at(0).changed_at == machine_->wall();
+    };
+    const bool is_upgraded = level == kCopiedRevocationsLevel;
+    EXPECT_TRUE(moves_time({kAdd, "a", {}, {Hash(1)}}));
+    EXPECT_NE(moves_time({kAddToken, "a", {}, {Hash(2)}}), is_upgraded);
+    EXPECT_NE(
+        moves_time({.action = kRevokeToken, .name = "a", .token_id = auth::TokenIdOf(Hash(1))}),
+        is_upgraded);
+    EXPECT_TRUE(moves_time({kSet, "a", payments_}));
+    EXPECT_TRUE(moves_time({kRemove, "a"}));
+  }
+}
+
 TEST_F(IdentitiesTest, RevocationsAreNotCopiedDuringAnUpgrade) {
   machine_ = std::make_unique<Machine>(kCopiedRevocationsLevel - 1);
   const Command copy{"admin", "", ChangeIdentity{kRevokeTokens, "", {}, {Hash(1)}}};
