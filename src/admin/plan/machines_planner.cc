@@ -175,8 +175,11 @@ Status MachinesPlanner::AddSteps(const Facts& facts, BootTime now, Plan& plan) {
   for (std::size_t i = 0; i < roles.size(); ++i) {
     HF_RETURN_IF_ERROR(PlanStoringList(facts, *roles[i], changes[i], plan));
   }
-  // The folder has all roles of the machine before the command asks for it to be copied.
-  if (facts.folder.exists && !changes.back().fresh.empty()) {
+  // The folder has all roles of the machine before the command asks for it to be copied. One that
+  // could not be written again may have keys that the other machines refuse.
+  const auto is_written = [&](const auto* role) { return CheckMayIssue(facts, *role).ok(); };
+  if (facts.folder.exists && !changes.back().fresh.empty() &&
+      std::ranges::all_of(roles, is_written)) {
     plan.AddOnce({roles.back()->name, AskToInstall{changes.back().fresh}});
   }
   for (std::size_t i = 0; i < roles.size() && !request_.replace.empty(); ++i) {
