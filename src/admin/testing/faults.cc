@@ -1,12 +1,14 @@
 #include "admin/testing/faults.h"
 
 #include <algorithm>
+#include <ranges>
 #include <vector>
 
 namespace holdfast::admin {
 
+// A voter of the tier may also belong to a region that is still being founded.
 bool Faults::MayLoseDisk(const std::string& machine) const {
-  return std::ranges::all_of(workload_.ListClusters(), [&](const std::string& cluster) {
+  return std::ranges::all_of(std::views::keys(world_.sites()), [&](const std::string& cluster) {
     return !world_.FindHost(cluster, machine).has_value() ||
            (world_.ListMachines(cluster).size() >= 3 && world_.sites().at(cluster).hosts.IsWhole());
   });

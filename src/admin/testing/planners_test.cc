@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "admin/plan/certificate_planners.h"
+#include "admin/plan/identity_copy.h"
 #include "admin/plan/identity_planners.h"
 #include "admin/plan/machines_planner.h"
 #include "admin/plan/region_planners.h"
@@ -187,7 +188,9 @@ TEST_F(Planners, NoFolderIssuesCertificatesWhileTheCasAreReplaced) {
   EXPECT_EQ(Run(ann_, ReplaceCa("a,b,c", false, 1)), "done");
   EXPECT_THAT(Run(bob_, Add("d")), HasSubstr("ann@ann is replacing the CAs"));
   EXPECT_THAT(Run(bob_, RenewPlanner()), HasSubstr("ann@ann is replacing the CAs"));
-  EXPECT_EQ(Run(bob_, MachinesPlanner({.replace = "c", .force = true})), "done");
+  const MachinesPlanner repair({.replace = "c", .force = true});
+  EXPECT_THAT(Preview(bob_, repair), testing::Not(Contains(HasSubstr("folder of c"))));
+  EXPECT_EQ(Run(bob_, repair), "done");
 }
 
 TEST_F(Planners, ACopyFromBeforeTheOldCaWasRefusedIssuesNoCertificates) {
@@ -233,6 +236,15 @@ TEST_F(Planners, AMachineThatLeavesDuringAReplacementIsLockedOutToo) {
   EXPECT_EQ(Run(ann_, MachinesPlanner({.remove = {"d"}})), "done");
   EXPECT_TRUE(world_.AdmitsOutsider());
   EXPECT_EQ(Run(ann_, ReplaceCa("a,b", true)), "done");
+  EXPECT_FALSE(world_.AdmitsOutsider());
+}
+
+TEST_F(Planners, ACopyThatMissedTheRepetitionForADepartedMachineLocksItOutToo) {
+  EXPECT_EQ(Run(ann_, ReplaceCa("a,b,c")), "done");
+  EXPECT_EQ(Run(ann_, MachinesPlanner({.replace = "c", .with = Hosts("d")[0]})), "done");
+  bob_ = ann_;
+  EXPECT_EQ(Run(ann_, ReplaceCa("a,b,d", false, 1)), "done");
+  EXPECT_EQ(Run(bob_, ReplaceCa("a,b,d", true)), "done");
   EXPECT_FALSE(world_.AdmitsOutsider());
 }
 
@@ -295,6 +307,25 @@ TEST_F(RegionPlanners, AnOldFolderRemovesTheVotersOfALostRegionThatItHasNeverSee
   EXPECT_EQ(world_.ListMachines("global"), cluster::VotersOn(Hosts("a,d,w")));
 }
 
+TEST_F(RegionPlanners, AnOldFolderContinuesAnAdditionThatUsesANameAgain) {
+  EXPECT_EQ(Run(ann_, AddRegionPlanner("ap", Hosts("e"), "seed")), "done");
+  bob_ = ann_;
+  EXPECT_EQ(Run(ann_, RemoveRegionPlanner("ap", "")), "done");
+  world_.Apply("e", &ModelCluster::Stop);
+  world_.Apply("e", &ModelCluster::Wipe);
+  ModelCommand interrupted = Begin(ann_, AddRegionPlanner("ap", Hosts("f"), "seed"));
+  const auto is_name_free = [&] {
+    const Facts& facts = interrupted.change().facts();
+    return facts.global_record() != nullptr && !facts.global_record()->removed.contains("ap");
+  };
+  while (!is_name_free()) {
+    interrupted.Advance({});
+    world_.Tick();
+  }
+  EXPECT_EQ(Run(bob_, AddRegionPlanner("ap", Hosts("f"), "seed")), "done");
+  EXPECT_EQ(world_.ListMachines("global"), cluster::VotersOn(Hosts("a,d,w,f")));
+}
+
 TEST_F(RegionPlanners, ANewRegionDropsAnIdentityThatWasRemovedWhileItsCopyWasOnTheWay) {
   EXPECT_EQ(Run(ann_, Identity(IdentityCall::kAdd, "shop")), "done");
   EXPECT_EQ(Run(ann_, Identity(IdentityCall::kRemove, "shop")), "done");
@@ -325,10 +356,34 @@ TEST_F(RegionPlanners, SyncRefusesASourceThatIsBehindUnlessItIsForced) {
   EXPECT_TRUE(IdentitiesOf("eu").HasRevoked(token_));
 }
 
+TEST_F(RegionPlanners, ANewTokenDoesNotMakeTheRightsOfARestoredRegionLookNewer) {
+  EXPECT_EQ(Run(ann_, Identity(IdentityCall::kAdd, "shop")), "done");
+  const ModelIdentities backup = IdentitiesOf("us");
+  EXPECT_EQ(Run(ann_, IdentityPlanner({IdentityCall::kSet, {.name = "shop", .role = "reader"}})),
+            "done");
+  IdentitiesOf("us") = backup;
+  EXPECT_EQ(Run(ann_, Identity(IdentityCall::kAddToken, "shop", token_)), "done");
+  EXPECT_THAT(Run(ann_, SyncPlanner("us", false, "seed")), HasSubstr("us is behind"));
+  EXPECT_EQ(Run(ann_, SyncPlanner("eu", false, "seed")), "done");
+  EXPECT_EQ(IdentitiesOf("us").List({.identities = true}).list.at("shop").caller.role, "reader");
+}
+
 TEST_F(RegionPlanners, ATokenThatOnlyOneClusterHasRevokedReachesNoOther) {
   IdentitiesOf("eu").Revoke({token_});
   EXPECT_THAT(Run(ann_, Identity(IdentityCall::kAdd, "shop", token_)), HasSubstr("was revoked"));
   EXPECT_TRUE(IdentitiesOf("us").List({.identities = true}).list.empty());
+}
+
+TEST(Sync, ASourceThatCannotListRevocationsIsBehindATokenThatWasAddedLater) {
+  const auto at = [](std::int64_t second) { return WallTime(Seconds(second)); };
+  Identities source;
+  source.list["shop"].changed_at = at(20);
+  Identities target;
+  target.list["shop"].changed_at = at(10);
+  target.list["shop"].tokens = {{"id", at(15), "hash"}};
+  EXPECT_THAT(ListNewer(source, target), ElementsAre());
+  target.list["shop"].tokens = {{"id", at(25), "hash"}};
+  EXPECT_THAT(ListNewer(source, target), ElementsAre("shop"));
 }
 
 TEST(Record, SurvivesItsEncodingAndIsEmptyIfDamaged) {

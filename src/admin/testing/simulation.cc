@@ -144,16 +144,20 @@ void Simulation::Open(Task task) {
   open_.push_back(std::move(task));
 }
 
-// Without regions, nothing leads from machines that have all left to the present ones.
+// Nothing leads from machines that have all left to the present ones, except another region.
 bool Simulation::IsLockedOut(const ModelWorkstation& workstation) const {
-  return std::ranges::any_of(workload_.ListClusters(), [&](const std::string& cluster) {
+  const auto is_refused = [&](const std::string& cluster) {
     const Machines machines = world_.ListMachines(cluster);
-    const auto is_reached = [&](const Machine& each) {
+    return !machines.empty() && std::ranges::none_of(machines, [&](const Machine& each) {
       return workstation.Reaches(cluster, each.name);
-    };
-    return !machines.empty() && (std::ranges::none_of(machines, is_reached) ||
-                                 (cluster.empty() && !ListsMember(workstation, cluster)));
-  });
+    });
+  };
+  const auto has_left = [&](const std::string& region) {
+    return !world_.ListMachines(region).empty() && !ListsMember(workstation, region);
+  };
+  const std::vector<std::string> regions = workload_.ListRegions();
+  return std::ranges::any_of(workload_.ListClusters(), is_refused) ||
+         (!regions.empty() && std::ranges::all_of(regions, has_left));
 }
 
 bool Simulation::ListsMember(const ModelWorkstation& workstation,
@@ -179,14 +183,17 @@ void Simulation::Direct(Administrator& administrator) {
   if (!world_.OneIn(4)) {
     return;
   }
+  // The newest log is then the restored one, which says nothing about the folders or identities.
+  const bool is_misled = faults_.HasVoidRestore({});
   Administrator& other = administrators_[&administrator == &administrators_.front() ? 1 : 0];
   ModelWorkstation& own = administrator.workstation;
-  if (IsLockedOut(own) && !IsLockedOut(other.workstation) && !world_.OneIn(4)) {
+  const bool has_fallback = !is_misled && !IsLockedOut(other.workstation);
+  if (IsLockedOut(own) && has_fallback && !world_.OneIn(4)) {
     own = other.workstation;
   } else if (world_.OneIn(12)) {
     copies_.push_back(own);
   } else if (const ModelWorkstation old = workload_.Pick(copies_);
-             world_.OneIn(4) && !IsLockedOut(other.workstation) &&
+             world_.OneIn(4) && has_fallback &&
              old.folder().authorities == own.folder().authorities) {
     world_.Note("old folder", administrator.name);
     own = old;
@@ -201,7 +208,7 @@ void Simulation::Direct(Administrator& administrator) {
       Start(administrator, task);
     }
   } else if (const std::optional<Task> task = workload_.Choose(open_);
-             task.has_value() &&
+             task.has_value() && !(is_misled && task->kind == Task::Kind::kIdentity) &&
              !(task->ChangesStructure() && (next_.has_value() || faults_.awaits_disaster()))) {
     Open(*task);
     Start(administrator, open_.back());
@@ -259,10 +266,10 @@ void Simulation::Advance(Administrator& administrator) {
       CheckTurns(*administrator.command, step);
     } else if (const auto* request = std::get_if<AskToInstall>(&step.action)) {
       for (const Machine& machine : request->machines) {
-        // A repair writes no folder while the CAs are being replaced.
         const auto& folders = administrator.workstation.machine_folders();
-        InstallLater(folders.contains(machine.name) ? folders.at(machine.name)
-                                                    : ModelWorkstation::Roles());
+        const auto folder = folders.find(machine.name);
+        world_.Require(folder != folders.end(), "a command asks only for folders that exist");
+        InstallLater(folder != folders.end() ? folder->second : ModelWorkstation::Roles());
       }
     }
   }
