@@ -33,6 +33,10 @@ bool HasToken(const IdentityInfo* identity, const std::string& hash) {
          std::ranges::contains(identity->tokens, hash, &IdentityInfo::Token::sha256);
 }
 
+bool IsUnfinishedCopy(const IdentityInfo& identity) {
+  return std::ranges::any_of(identity.tokens, IsPlaceholder, &IdentityInfo::Token::sha256);
+}
+
 // Two identities have the same rights if these texts are equal. A removed one has none.
 std::string DescribeRightsOf(const IdentityInfo& identity) {
   if (identity.removed) {
@@ -70,7 +74,7 @@ Hashes RevokedIn(const Identities& identities) {
 // are ordered by the times of their changes.
 bool IsNewer(const IdentityInfo& target, const Hashes& revoked_in_target,
              const IdentityInfo* source, const Hashes* revoked_in_source) {
-  if (source == nullptr) {
+  if (source == nullptr || IsUnfinishedCopy(*source)) {
     return true;
   }
   const auto is_revoked = [&](const auto& token) {
@@ -190,8 +194,7 @@ std::vector<std::string> ListNewer(const Identities& source, const Identities& t
   const Hashes revoked_in_target = RevokedIn(target);
   std::vector<std::string> names;
   for (const auto& [name, identity] : target.list) {
-    if (!identity.in_file &&
-        std::ranges::none_of(identity.tokens, IsPlaceholder, &IdentityInfo::Token::sha256) &&
+    if (!identity.in_file && !IsUnfinishedCopy(identity) &&
         DescribeAccess(target.list, name) != DescribeAccess(source.list, name) &&
         IsNewer(identity, revoked_in_target, FindInLog(source.list, name),
                 source.revoked.has_value() ? &revoked_in_source : nullptr)) {

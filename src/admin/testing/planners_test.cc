@@ -386,6 +386,16 @@ TEST(Sync, ASourceThatCannotListRevocationsIsBehindATokenThatWasAddedLater) {
   EXPECT_THAT(ListNewer(source, target), ElementsAre("shop"));
 }
 
+TEST(Sync, AnUnfinishedCopyIsNoSource) {
+  Identities source{{}, std::vector<std::string>()};
+  Identities target = source;
+  source.list["shop"].changed_at = WallTime(Seconds(20));
+  source.list["shop"].tokens = {{"id", {}, std::string(32, 'a') + std::string(32, '0')}};
+  target.list["shop"].removed = true;
+  EXPECT_THAT(ListNewer(source, target), ElementsAre("shop"));
+  EXPECT_THAT(ListNewer(/*source=*/target, /*target=*/source), ElementsAre());
+}
+
 TEST(Record, SurvivesItsEncodingAndIsEmptyIfDamaged) {
   const Record record{
       .claim = Claim{"id", "ann", "desk", 7, "holdfast \"x\"", WallTime(Seconds(9))},

@@ -207,9 +207,10 @@ void Simulation::Direct(Administrator& administrator) {
         task.ChangesStructure() || other.command == nullptr || other.task.number != task.number) {
       Start(administrator, task);
     }
-  } else if (const std::optional<Task> task = workload_.Choose(open_);
+  } else if (std::optional<Task> task = workload_.Choose(open_);
              task.has_value() && !(is_misled && task->kind == Task::Kind::kIdentity) &&
              !(task->ChangesStructure() && (next_.has_value() || faults_.awaits_disaster()))) {
+    task->is_contested = is_misled;
     Open(*task);
     Start(administrator, open_.back());
   }

@@ -62,6 +62,9 @@ std::optional<Task> Workload::ChooseMachines() {
   }
   const std::string chosen = Pick(machines).name;
   const std::string site = chosen.substr(0, chosen.find_first_of("0123456789"));
+  // The only machine of a region cannot be replaced, and the region may not be founded yet.
+  const bool is_replaceable = machines.size() >= 3 && (!has_regions_ || site == "witness" ||
+                                                       world_.ListMachines(site).size() > 1);
   const auto choice = world_.Below(6);
   if (choice == 0 && machines.size() < 5 && task.name != kGlobalName) {
     task.text = "add";
@@ -72,10 +75,10 @@ std::optional<Task> Workload::ChooseMachines() {
     task.text = "remove";
     task.only = task.name;
     task.machines.remove = {chosen};
-  } else if (choice == 2 && machines.size() >= 3 && world_.ListMachines(site).size() != 1) {
+  } else if (choice == 2 && is_replaceable) {
     task.text = "repair";
     task.machines = {.replace = chosen, .force = true};
-  } else if (choice > 2 && machines.size() >= 3 && world_.ListMachines(site).size() != 1) {
+  } else if (choice > 2 && is_replaceable) {
     task.text = "move";
     task.machines = {.replace = chosen, .with = CreateMachines(site, 1).front()};
   } else {
