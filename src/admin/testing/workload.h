@@ -32,7 +32,8 @@ struct Task {
   MachinesRequest machines = {};
   ChangeIdentity identity = {};
   std::uint64_t number = 0;
-  // Another task has changed the same machines or regions meanwhile, so this one may be refused.
+  // Another task has changed the same machines or regions meanwhile, or this one was chosen from
+  // the list of a void restore, so it may be refused.
   bool is_contested = false;
 
   bool ChangesStructure() const { return kind < Kind::kIdentity; }
