@@ -81,7 +81,7 @@ Result<client::IdentityResult> ModelIdentities::Change(const ChangeIdentity& cha
       revoked_.push_back(token.sha256);
     }
   }
-  if (after.removed != before.removed || after.caller.role != before.caller.role) {
+  if (change.call != IdentityCall::kAddToken && change.call != IdentityCall::kRevokeToken) {
     after.changed_at = now;
   }
   list_[name] = after;

@@ -73,7 +73,9 @@ IdentityChanged Identities::Run(Context& context, const Origin& /*from*/,
   }
   // The time decides between the rights of several clusters, so a new token must not make those of
   // a restored one look like the newest. Until revocations can be listed, it orders the tokens too.
-  if (after.rights != before.rights || after.removed != before.removed ||
+  const bool is_about_tokens =
+      command.action == IdentityAction::kAddToken || command.action == IdentityAction::kRevokeToken;
+  if (!is_about_tokens || after.rights != before.rights ||
       !StoresCopiedRevocations(context.feature_level)) {
     after.changed_at = context.wall;
   }

@@ -127,7 +127,7 @@ TEST_F(IdentitiesTest, RevokedTokensAreListedInPagesAndByPrefix) {
   EXPECT_FALSE(Check(ListRevokedTokens{.prefix = "x"}).ok());
 }
 
-TEST_F(IdentitiesTest, OnlyRightsMoveTheTimeOfTheLastChangeAfterAnUpgrade) {
+TEST_F(IdentitiesTest, TokensLeaveTheTimeOfTheLastChangeAloneAfterAnUpgrade) {
   for (const std::uint32_t level : {kCopiedRevocationsLevel - 1, kCopiedRevocationsLevel}) {
     machine_ = std::make_unique<Machine>(level);
     const auto moves_time = [this](const ChangeIdentity& change) {
@@ -140,6 +140,7 @@ TEST_F(IdentitiesTest, OnlyRightsMoveTheTimeOfTheLastChangeAfterAnUpgrade) {
     EXPECT_NE(
         moves_time({.action = kRevokeToken, .name = "a", .token_id = auth::TokenIdOf(Hash(1))}),
         is_upgraded);
+    EXPECT_TRUE(moves_time({kAddOrUpdate, "a", {}, {Hash(3)}}));
     EXPECT_TRUE(moves_time({kSet, "a", payments_}));
     EXPECT_TRUE(moves_time({kRemove, "a"}));
   }

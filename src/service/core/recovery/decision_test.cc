@@ -116,6 +116,21 @@ TEST_F(RestoreDecisionTest, AnOlderBackupGetsTheIdentitiesOfTheNewest) {
   }
 }
 
+TEST_F(RestoreDecisionTest, ARemovalThatWasUndoneStaysUndoneAfterTwoRestores) {
+  Change(IdentityAction::kAdd, "had-token", {HashNumbered(1)});
+  Change(IdentityAction::kAdd, "has-certificate");
+  const State first = Backup();
+  Change(IdentityAction::kRemove, "had-token");
+  Change(IdentityAction::kRemove, "has-certificate");
+  const State removed = Backup();
+  Change(IdentityAction::kAdd, "had-token");
+  Change(IdentityAction::kAdd, "has-certificate");
+  const std::set<std::string> expected = Access(*live_);
+  Restore(*first, {Backup().get()});
+  Restore(*removed, {Backup().get()});
+  EXPECT_EQ(Access(*live_), expected);
+}
+
 TEST_F(RestoreDecisionTest, ARevocationCountsInALogFromWhichARestoreHasBranchedOff) {
   Change(IdentityAction::kAdd, "leaver");
   Change(IdentityAction::kAdd, "rotated", {HashNumbered(1), HashNumbered(2)});

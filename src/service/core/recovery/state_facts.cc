@@ -131,6 +131,14 @@ bool GrantsSameAccess(const IdentityRecord& a, const IdentityRecord& b) {
                                      &IdentityToken::hash);
 }
 
+// Without a new token or other rights, only the time shows that an identity may have been removed
+// and added again. A restore repeats both, or the next one would take the removal for the last
+// word.
+bool MayHaveReturned(const IdentityRecord& before, const IdentityRecord& after) {
+  return !before.removed && !after.removed && after.tokens.empty() &&
+         before.rights == after.rights && before.changed_at < after.changed_at;
+}
+
 // Returns the revoked tokens of `known` that the machine neither remembers nor is about to take
 // away from one of its identities. Those that a full list would forget at once are left out.
 TokenHashes FindUnrecordedTokens(const Machine& machine, const StateFacts& known,
@@ -211,7 +219,14 @@ std::vector<Command> PlanIdentityChanges(const Machine& machine, const StateFact
     for (const IdentityRecord& record : known.identities) {
       const auto found = present.find(record.name);
       const IdentityRecord* before = found == present.end() ? nullptr : &found->second;
-      if (record.removed == removed && (before == nullptr || !GrantsSameAccess(*before, record))) {
+      if (record.removed != removed) {
+        continue;
+      }
+      const bool returns = before != nullptr && MayHaveReturned(*before, record);
+      if (returns) {
+        changes.push_back(CommandFor(IdentityAction::kRemove, record.name));
+      }
+      if (returns || before == nullptr || !GrantsSameAccess(*before, record)) {
         AddChanges(before, record, changes);
       }
     }
