@@ -18,6 +18,8 @@ foreach(first IN ITEMS 1001 2001 3001 4001)
   simulation_test(seeds_${first} holdfast-sim --first ${first} --seeds 1000)
 endforeach()
 simulation_test(regions holdfast-sim --regions --seeds 250)
+# Two regions grant the same tokens in different namespaces, while a move lets two holds overlap.
+simulation_test(regions_same_tokens holdfast-sim --regions --seed 718259469020)
 simulation_test(agents holdfast-sim --agents --seeds 100)
 simulation_test(mixed holdfast-sim --mixed --seeds 100)
 # A transfer of the snapshot that a recovery wrote resumes from another node.

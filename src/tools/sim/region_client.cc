@@ -83,7 +83,7 @@ void RegionClient::Acquire(int attempts) {
       if (!IsOfMode(hold_.shared, share_)) {
         sim_.site().Violated("H1: a region grants another mode than was asked for");
       }
-      on_grant(granted->token, reply.home->epoch);
+      on_grant(name_space_, granted->token, reply.home->epoch);
       Hold(granted->lease_id, sent, granted->remaining);
     } else if (std::holds_alternative<Error>(reply.answer) && attempts > 1) {
       After(dice_.UpTo(Millis(400)), [this, attempts] { Acquire(attempts - 1); });

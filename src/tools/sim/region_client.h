@@ -46,7 +46,8 @@ class RegionClient {
                  std::vector<Belief>& beliefs) const;
 
   // Runs for each grant that the client is told, with the epoch of the domain that has made it.
-  std::function<void(core::Token token, std::uint64_t epoch)> on_grant;
+  std::function<void(const std::string& name_space, core::Token token, std::uint64_t epoch)>
+      on_grant;
   // Runs whenever the client accesses a resource under a lock that it has just checked.
   std::function<void(const std::string& name_space, const Belief& hold)> on_access;
 

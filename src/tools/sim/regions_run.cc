@@ -50,12 +50,12 @@ class RegionsRun {
     for (int region = 0; region < sim_.size(); ++region) {
       sim_.region(region).options.snapshot_bytes = dice_.OneIn(2) ? 5'000 : 1 << 20;
     }
-    holds_.may_overlap = [this](const std::string& /*name_space*/, core::Token a, core::Token b) {
-      return MayOverlap(a, b);
+    holds_.may_overlap = [this](const std::string& name_space, core::Token a, core::Token b) {
+      return MayOverlap(name_space, a, b);
     };
-    holds_.may_reject = [this](const std::string& /*name_space*/, const Belief& hold,
+    holds_.may_reject = [this](const std::string& name_space, const Belief& hold,
                                core::Token fence) {
-      return fence > hold.token ? MayOverlap(hold.token, fence) : nullptr;
+      return fence > hold.token ? MayOverlap(name_space, hold.token, fence) : nullptr;
     };
     if (shares_) {
       CountSharedLocks();
@@ -136,8 +136,8 @@ class RegionsRun {
   }
 
   // Policies change in these runs, so check::DomainRules decides whether two epochs may overlap.
-  const char* MayOverlap(core::Token a, core::Token b) {
-    return epochs_[a] != epochs_[b] ? kFencedOverlap : nullptr;
+  const char* MayOverlap(const std::string& name_space, core::Token a, core::Token b) {
+    return epochs_[{name_space, a}] != epochs_[{name_space, b}] ? kFencedOverlap : nullptr;
   }
 
   void StartClient(int number) {
@@ -145,7 +145,10 @@ class RegionsRun {
         clients_.emplace_back(sim_, number % sim_.size(),
                               std::vector<std::string>(kNamespaces.begin(), kNamespaces.end()),
                               dice_.Split(10 + static_cast<std::uint64_t>(number)), shares_);
-    client.on_grant = [this](core::Token token, std::uint64_t epoch) { epochs_[token] = epoch; };
+    client.on_grant = [this](const std::string& name_space, core::Token token,
+                             std::uint64_t epoch) {
+      epochs_[{name_space, token}] = epoch;
+    };
     client.on_access = [this](const std::string& name_space, const Belief& hold) {
       std::vector<Belief> all;
       for (const RegionClient& other : clients_) {
@@ -414,8 +417,9 @@ class RegionsRun {
   MultiRegionSim sim_;
   RegionJobs jobs_{sim_, {kNamespaces.begin(), kNamespaces.end()}, Dice(options_.seed).Split(502)};
   HoldChecker holds_{sim_.site()};
-  std::map<core::Token, std::uint64_t> epochs_;  // In which epoch each token was granted.
-  std::map<int, BootTime> lost_leases_end_;      // For a region that had joined and lost its log.
+  // In which epoch each token was granted. Regions use the same tokens in different namespaces.
+  std::map<std::pair<std::string, core::Token>, std::uint64_t> epochs_;
+  std::map<int, BootTime> lost_leases_end_;  // For a region that had joined and lost its log.
   std::vector<const Fault*> faults_;
   std::deque<RegionClient> clients_;
   std::optional<journal::etcd::FakeEtcd> backup_;

@@ -132,8 +132,7 @@ bool GrantsSameAccess(const IdentityRecord& a, const IdentityRecord& b) {
 }
 
 // Without a new token or other rights, only the time shows that an identity may have been removed
-// and added again. A restore repeats both, or the next one would take the removal for the last
-// word.
+// and added again. A restore repeats both, or the next one would find the removal to be newer.
 bool MayHaveReturned(const IdentityRecord& before, const IdentityRecord& after) {
   return !before.removed && !after.removed && after.tokens.empty() &&
          before.rights == after.rights && before.changed_at < after.changed_at;
