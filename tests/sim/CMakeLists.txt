@@ -24,6 +24,8 @@ simulation_test(agents holdfast-sim --agents --seeds 100)
 simulation_test(mixed holdfast-sim --mixed --seeds 100)
 # A transfer of the snapshot that a recovery wrote resumes from another node.
 simulation_test(mixed_resumed_transfer holdfast-sim --mixed --seed 506442639008)
+# A recovery with a wrong clock needs a floor far above the last grant, which its refusal names.
+simulation_test(mixed_named_floor holdfast-sim --mixed --seed 7000000217)
 simulation_test(mixed_101 holdfast-sim --mixed --first 101 --seeds 400)
 simulation_test(fleet holdfast-sim --fleet --seeds 40)
 simulation_test(orders holdfast-orders-sim --seeds 300)

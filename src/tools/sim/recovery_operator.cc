@@ -1,8 +1,22 @@
 #include "tools/sim/recovery_operator.h"
 
 #include <array>
+#include <optional>
+#include <string_view>
+
+#include "common/base/value_text.h"
 
 namespace holdfast::sim {
+namespace {
+
+// Returns the token that a refusal of a floor names.
+std::optional<core::Token> ReadKnownToken(const Error& refusal) {
+  std::string_view text = refusal.message;
+  text = text.substr(0, text.find(" is known"));
+  return ParseCount(text.substr(text.rfind(' ') + 1));
+}
+
+}  // namespace
 
 Result<engine::ClusterRecoveryReport> RecoverAsOperator(Site& site, Dice& dice,
                                                         core::Token highest_token,
@@ -19,7 +33,10 @@ Result<engine::ClusterRecoveryReport> RecoverAsOperator(Site& site, Dice& dice,
   site.Count("token floor required");
   // The command also rejects a floor below what etcd has reserved, so the operator rounds up.
   constexpr core::Token kRoundUp = core::Token{1} << 32U;
-  return command(highest_token + kRoundUp);
+  report = command(highest_token + kRoundUp);
+  // An earlier recovery may have lifted the counter much further, without any grant since.
+  const auto known = report.ok() ? std::nullopt : ReadKnownToken(report.error());
+  return known.has_value() ? command(*known + kRoundUp) : report;
 }
 
 }  // namespace holdfast::sim
