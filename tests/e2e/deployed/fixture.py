@@ -55,6 +55,7 @@ class BehindBalancer(deployments.Deployment):
     identities = ""
 
     def start_service(self, env=None, links=None):
+        self.machine_env = env  # A restore runs on a node's machine, and so with its clock.
         self.cluster = secure.SecureCluster(shared_etcd(), links, self.settings, self.identities, env)
         self.case.addCleanup(self.cluster.close)
         self.admin_token = self.cluster.token("admin")
@@ -82,7 +83,8 @@ class BehindBalancer(deployments.Deployment):
         """Follows docs/operating/backup.md, with nothing left but the backup."""
         self.cluster.lose_all_data()
         first = self.cluster.nodes[0]
-        answer = harness.run("restore", self.case.path("backup"), first.data_dir, "--config", first.config)
+        answer = harness.run("restore", self.case.path("backup"), first.data_dir, "--config", first.config,
+                             env=self.machine_env)
         assert answer.code == 0, answer
         for node in self.cluster.nodes:
             node.start()
