@@ -12,6 +12,7 @@ from lib.first_tokens import assert_from_clock
 from lib.release import CHECKOUT, ETCD, MACHINE, PROGRAMS, VERSION, only, output_of
 
 SBOM = f"*-{MACHINE}.oci.cdx.json"
+PRINT_TOKEN = ("sh", "-c", "echo $HOLDFAST_FENCING_TOKEN")  # The image has no printenv.
 RELEASE = IMAGE = None
 
 
@@ -90,7 +91,7 @@ class Running(harness.TestCase):
     def test_a_server_without_the_configuration_of_the_image_takes_backups_too(self):
         words = [*IMAGE.config["Entrypoint"], "--data-dir", "/var/lib/holdfast/own"]
         server = self.container(words).start("holdfast is ready")
-        assert_from_clock(self, server.output("holdfast", "lock", "a", "--", "printenv", "HOLDFAST_FENCING_TOKEN"))
+        assert_from_clock(self, server.output("holdfast", "lock", "a", "--", *PRINT_TOKEN))
         harness.wait_until(lambda: list(pathlib.Path(self.path("volume")).glob("backups/*.hfb")), server.logged)
         self.assertEqual(server.stop(), 0)
         shutil.rmtree(self.path("volume/own"))
@@ -116,7 +117,7 @@ class Running(harness.TestCase):
         server.start("holdfast is ready").output(*service["healthcheck"]["test"][1:])
         self.assertIn("GRANTED", output_of(*network.enter(harness.BINARY, "acquire", "a", "--endpoints",
                                                           "10.77.0.2:7420")))
-        assert_from_clock(self, server.output("holdfast", "lock", "b", "--", "printenv", "HOLDFAST_FENCING_TOKEN"))
+        assert_from_clock(self, server.output("holdfast", "lock", "b", "--", *PRINT_TOKEN))
         self.assertEqual(output_of(*network.enter("redis-cli", "-h", "10.77.0.2", "-p", "7421", "PING")), "PONG\n")
         self.assertEqual(output_of(*network.enter("curl", "--noproxy", "*", "-sf", "10.77.0.2:7422/readyz")), "ready\n")
 
