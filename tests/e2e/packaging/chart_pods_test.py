@@ -8,6 +8,7 @@ import json
 import pathlib
 
 from lib import ageing, containers, harness, helm, pods, release
+from lib.first_tokens import assert_from_clock
 from lib.helm import SIDECAR, VARIANTS, of_kind
 from lib.release import VERSION, output_of
 
@@ -186,7 +187,8 @@ class Pods(harness.TestCase):
         spec = pods.pod_spec(deployment)
         spec["containers"][0]["command"] = ["sh", "-c", "echo started; exec tail -f /dev/null"]
         worker = self.machine.start("worker", spec, "10.77.0.20")["worker"]
-        self.assertEqual(worker.output("holdfast", "lock", "a", "--", "sh", "-c", "echo $HOLDFAST_FENCE"), "1@a\n")
+        fence = worker.output("holdfast", "lock", "a", "--", "sh", "-c", "echo $HOLDFAST_FENCE")
+        assert_from_clock(self, fence.removesuffix("@a\n"))
         allow = ("wget", "-qO-", "--header", "Content-Type: application/json", "--post-data", '{"pool": "logins"}',
                  "http://127.0.0.1:7440/v1/allow")
         worker.output(*allow)
